@@ -23,7 +23,7 @@ from pkn_protocol.search.scoring import claimed_score, relevance_of
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import statistics_of
-from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.catalogue import Catalogue
@@ -91,11 +91,13 @@ class Share:
 
     def scores(self, text: str, weight: float) -> dict[Cid, float]:
         """The best of the share, on the scale of an asker whose term weights add up to `weight`."""
-        matcher = Matchers().within(self.db, self.catalogue.subset(self.db, lambda _: True), no_text)
+        matcher = MatcherFactory().for_subset(
+            self.db, self.catalogue.subset(self.db, lambda _: True), no_text
+        )
         wanted = Filter(now=NOW)
-        found = matcher.match(matcher.interpret(text, wanted, TOP, as_typed=True), wanted, TOP)
+        found = matcher.match(matcher.parse_query(text, wanted, TOP, as_typed=True), wanted, TOP)
         return {
-            hit.held.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), weight)
+            hit.stored.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), weight)
             for hit in found.hits[:TOP]
         }
 

@@ -28,7 +28,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.records.batch import Arrival, ingest_many

@@ -26,10 +26,10 @@ from bench.dealt import NOW, dealt
 from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
-from pknd.finding.search.matching.may_answer import answering_notes
-from pknd.finding.search.meaning.indexer import first_passage, sentences_in
-from pknd.finding.search.meaning.ranking import Calibration, Question
-from pknd.finding.search.meaning.vectors import Floats, VectorIndex, packed
+from pknd.finding.search.matching.answer_candidates import find_answering_notes
+from pknd.finding.search.meaning.indexer import first_passage, split_sentences
+from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
+from pknd.finding.search.meaning.vectors import Floats, VectorIndex, pack_vector
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import fingerprint
@@ -132,7 +132,7 @@ class _Vectors:
         self._of_question = cache(self._embed_question)
         self._of_text = cache(self._embed_text)
 
-    def store(self, db: sqlite3.Connection, texts: Mapping[Cid, str]) -> Callable[[str], Question]:
+    def store(self, db: sqlite3.Connection, texts: Mapping[Cid, str]) -> Callable[[str], QueryEmbedding]:
         """Store the vectors of a home's notes. Return the maker of its questions."""
         embeddings.choose_model(db, self._fingerprint)
         queue = embeddings.waiting(db, len(texts))
@@ -141,7 +141,7 @@ class _Vectors:
         index = VectorIndex(self._fingerprint, width)
         # Suggestions have a fixed threshold.
         unused = Calibration(np.zeros(width, np.float32), 0.0, False)
-        return lambda text: Question(text, self._of_question(text), index, unused)
+        return lambda text: QueryEmbedding(text, self._of_question(text), index, unused)
 
     def close(self) -> None:
         self._embedder.worker.close()
@@ -152,13 +152,13 @@ class _Vectors:
     def _embed_text(self, text: str) -> bytes:
         title, _, body = text.partition("\n")
         vectors = [self._embedder.embed([[title, excerpt_of(body, title)]])[0].vector]
-        sentences = [*sentences_in(body, str)]
+        sentences = [*split_sentences(body, str)]
         while sentences:
             passage = [sentence.text for sentence in first_passage(sentences)]
             [embedded] = self._embedder.embed([[title, *passage]])
             vectors.append(embedded.vector)
             del sentences[: len(embedded.sentences)]
-        return b"".join(map(packed, vectors))
+        return b"".join(map(pack_vector, vectors))
 
 
 def _measure(label: str, deals: Iterable[_Deal], vectors: _Vectors | None = None) -> Iterator[Figure]:
@@ -196,9 +196,9 @@ def _suggester(
 
     def suggest(question: str) -> list[str]:
         wanted = Filter(now=NOW)
-        hits = answering_notes(
+        hits = find_answering_notes(
             db, IndexReader(db), question, "en", wanted, lambda _: True, meaning_of(question)
         )
-        return [names[hit.held.record.id] for hit in hits]
+        return [names[hit.stored.record.id] for hit in hits]
 
     return suggest

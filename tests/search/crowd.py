@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Comment, Item, Rating, Record, Tagging
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.trust.graph import distances, introducers, weights
-from pknd.finding.search.matching.reading import put_comments, unread_comments
+from pknd.finding.search.matching.background_indexing import analyse_pending_comments, index_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.rows import parts
@@ -150,8 +150,8 @@ class Town:
             self.db.execute("BEGIN")
             for record in part:
                 assert ingest(self.db, record, now=NOW).status is Status.ADDED
-            while comments := unread_comments(self.db):
-                put_comments(self.db, comments)
+            while comments := analyse_pending_comments(self.db):
+                index_comments(self.db, comments)
             self.db.execute("COMMIT")
 
 

@@ -16,9 +16,9 @@ from pkn_protocol.control.threads import in_threads, unfolded
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.comments import with_commented
-from pknd.finding.search.matching.local import local_query, statistics_of
-from pknd.finding.search.matching.strangers import Strangers
+from pknd.finding.search.matching.comments import merge_comment_matches
+from pknd.finding.search.matching.local import search_index, statistics_of
+from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.library.remarks.views import comments_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
@@ -53,13 +53,13 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
         set_opinion(db, author, "trusted", None, NOW)
     db.execute("COMMIT")
     index = IndexReader(db)
-    left_out = Strangers().left_out(db, view.distances)
+    left_out = ExclusionCache().find_excluded(db, view.distances)
     found = []
     for question in questions:
         words, typed = split_filters(question)
         query, wanted = parse_query(words, {"en"}), Filter(typed.tags, now=NOW)
         statistics = statistics_of(db, query, index, left_out)
-        hits = local_query(
+        hits = search_index(
             db,
             query,
             statistics,
@@ -70,11 +70,11 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
             weights=view.weights,
             index=index,
         )
-        hits, _ = with_commented(
+        hits, _ = merge_comment_matches(
             db, hits, query, statistics, wanted, view, index=index, text_of=lambda *_: None
         )
-        best = sorted(hits, key=lambda hit: (-hit.rank.score, hit.held.record.id))
-        found.append([hit.held.record.id for hit in best[:SHOWN]])
+        best = sorted(hits, key=lambda hit: (-hit.rank.score, hit.stored.record.id))
+        found.append([hit.stored.record.id for hit in best[:SHOWN]])
     return found
 
 

@@ -16,8 +16,8 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.local import LocalHit, local_query, statistics_of
-from pknd.finding.search.presenting.item_passages import passage_of
+from pknd.finding.search.matching.local import LocalHit, search_index, statistics_of
+from pknd.finding.search.presenting.item_passages import select_passage
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.ingest import Status, ingest
@@ -72,7 +72,7 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
         return CORPORA[item.lang or ""].texts[item.title]
 
     statistics = statistics_of(db, query, index)
-    hits = local_query(
+    hits = search_index(
         db,
         query,
         statistics,
@@ -82,7 +82,7 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
         distances={ANNA.author: 1},
         index=index,
     )
-    passage = passage_of(db, hits[0].held, query, statistics, text_of) if hits else None
+    passage = select_passage(db, hits[0].stored, query, statistics, text_of) if hits else None
     # Where the words are in the title alone there is no passage.
     assert passage is None or passage.marks
     return hits
@@ -100,7 +100,7 @@ def test_each_language_has_its_notes_and_questions() -> None:
 @pytest.mark.parametrize(("lang", "words", "title"), ASKED)
 def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words: str, title: str) -> None:
     hits = find(db, words)
-    titles = [getattr(hit.held.record.body, "title", "") for hit in hits]
+    titles = [getattr(hit.stored.record.body, "title", "") for hit in hits]
     assert titles[:1] == [title], titles[:3]
 
 
@@ -108,4 +108,4 @@ def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words:
 @pytest.mark.parametrize("lang", LANGUAGES)
 def test_each_note_is_found_first_by_its_own_title(db: sqlite3.Connection, lang: str) -> None:
     for title in CORPORA[lang].texts:
-        assert getattr(find(db, title)[0].held.record.body, "title", "") == title
+        assert getattr(find(db, title)[0].stored.record.body, "title", "") == title

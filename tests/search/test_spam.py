@@ -24,8 +24,8 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, make_sketch
-from pknd.finding.search.matching.local import local_query, statistics_of
-from pknd.finding.search.matching.strangers import Strangers
+from pknd.finding.search.matching.local import search_index, statistics_of
+from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
@@ -107,17 +107,17 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     """What is found, best first: the name of an honest text, None for spam."""
     query = parse_query(text.replace('"', " ").replace(" -", " "), {"en"})
     index = IndexReader(held.db)
-    hits = local_query(
+    hits = search_index(
         held.db,
         query,
-        statistics_of(held.db, query, index, Strangers().left_out(held.db, NEAR)),
+        statistics_of(held.db, query, index, ExclusionCache().find_excluded(held.db, NEAR)),
         Filter(now=NOW),
         limit=limit,
         text_of=lambda _db, _held: None,
         distances=NEAR,
         index=index,
     )
-    return [held.names.get(hit.held.record.id) for hit in hits]
+    return [held.names.get(hit.stored.record.id) for hit in hits]
 
 
 @sizes("count", 100, 2000)
@@ -167,7 +167,7 @@ def test_who_trusts_nobody_finds_long_texts_of_strangers_like_any(held: Held) ->
     statistics = statistics_of(held.db, query)
 
     def claim(near: Mapping[AuthorId, int]) -> float:
-        [hit] = local_query(
+        [hit] = search_index(
             held.db,
             query,
             statistics,

@@ -28,7 +28,7 @@ from pkn_protocol.search.fanout import AskPeer, FanOut
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
 from pkn_protocol.search.scoring import claimed_score, relevance_of
-from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.records.batch import Arrival, ingest_many
@@ -50,7 +50,7 @@ class Searches:
     def __init__(self, world: FriendGraph, db: sqlite3.Connection) -> None:
         self._world = world
         self._db = db
-        self._matchers = Matchers()
+        self._matchers = MatcherFactory()
         records = [*(writer.written[0] for writer in world.writers), *world.notes]
         db.execute("BEGIN")
         outcomes = ingest_many(db, [Arrival(record) for record in records], now=WALL_START_MS)
@@ -126,12 +126,12 @@ class Searches:
     def _match(self, notes: Iterable[Cid], words: str) -> Hits:
         """Find the first ten among some notes, each with its relevance."""
         subset = subset_of(self._db, [self._rows[cid] for cid in notes])
-        matcher, wanted = self._matchers.within(self._db, subset, no_text), Filter(now=WALL_START_MS)
+        matcher, wanted = self._matchers.for_subset(self._db, subset, no_text), Filter(now=WALL_START_MS)
         found = matcher.match(
-            matcher.interpret(words, wanted, TOP, as_typed=True), wanted, TOP, rescore=False
+            matcher.parse_query(words, wanted, TOP, as_typed=True), wanted, TOP, rescore=False
         )
         return {
-            hit.held.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), 1.0)
+            hit.stored.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), 1.0)
             for hit in found.hits[:TOP]
         }
 

@@ -1,6 +1,6 @@
 """The matcher as it serves a peer, on a bare database."""
 
-from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.lookup import Filter
@@ -8,6 +8,8 @@ from tests.support.people import NOW
 
 
 def answered(db, words, *, limit=10, may_read=lambda group: True, withheld=None):
-    matcher = Matchers(lambda: withheld or {}).within(db, Catalogue().subset(db, may_read), no_text)
+    matcher = MatcherFactory(lambda: withheld or {}).for_subset(db, Catalogue().subset(db, may_read), no_text)
     wanted = Filter(now=NOW)
-    return matcher.match(matcher.interpret(words, wanted, limit, as_typed=False), wanted, limit).hits[:limit]
+    return matcher.match(matcher.parse_query(words, wanted, limit, as_typed=False), wanted, limit).hits[
+        :limit
+    ]

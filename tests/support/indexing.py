@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.texts import TextOf
+from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import _add
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import StoredRecord
@@ -32,7 +32,7 @@ WORDS = (
 )
 
 
-def texts(held: Mapping[Cid, str]) -> TextOf:
+def texts(held: Mapping[Cid, str]) -> TextLoader:
     def text_of(_db: sqlite3.Connection, one: StoredRecord) -> str | None:
         return held.get(one.record.id)
 

@@ -158,12 +158,12 @@ async def full_inbox(folder: Path, stages: Stages) -> None:
 
         async def find_one() -> None:
             await mention(1)
-            newest[:] = await news.personal(limit=1, bundled=True)
+            newest[:] = await news.list_inbox(limit=1, bundled=True)
 
         for unread, measure in stages.items():
-            for done in range(await news.unread(bundled=False), unread, _AT_ONCE):
+            for done in range(await news.count_unread(bundled=False), unread, _AT_ONCE):
                 await mention(min(_AT_ONCE, unread - done))
-            assert await news.unread(bundled=False) == unread
+            assert await news.count_unread(bundled=False) == unread
             await measure("another page", partial(_view, browser, f"/items/{quiet}", "Nothing happens"))
             for name, address in (
                 ("the start page", "/"),

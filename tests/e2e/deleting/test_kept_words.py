@@ -115,7 +115,7 @@ async def kept(who: Inside) -> list[ItemSummary]:
 
 async def news(who: Inside) -> list[NewsLine]:
     found = await who.daemon.finding.news.news(limit=100, bundled=True)
-    await who.daemon.finding.news.seen(found.upto)
+    await who.daemon.finding.news.mark_seen(found.upto)
     return list(found.lines)
 
 

@@ -104,8 +104,8 @@ async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) ->
         site.answers["/rss"], news, feeds = feed(12), anna.finding.news, anna.transfer.feeds
         await feeds.add(AddFeedRequest(site.url("/rss")))
         found = await news.news(limit=50, bundled=True)
-        await news.seen(found.upto, entries=[line.item.item for line in found.lines])
-        await news.seen(found.upto)
+        await news.mark_seen(found.upto, entries=[line.item.item for line in found.lines])
+        await news.mark_seen(found.upto)
         assert [(await news.news(limit=50, bundled=how)).total for how in (True, False)] == [0, 11]
         listed = (await feeds.entries(EntryFilter("Wind", limit=3))).entries
         assert [one.unread for one in listed] == [False, True, True]

@@ -111,7 +111,7 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
     for number in range(7):
         await reaches(await write(anna, f"# Minutes {number}\n\n@Chiara was there."), chiara)
     assert await inbox(chiara) == [("Anna", "mention", 7)]
-    assert await chiara.daemon.finding.news.unread() == 1
+    assert await chiara.daemon.finding.news.count_unread() == 1
 
     checklist = await reaches(await write(anna, "# Checklist\n\nA tpyo."), bruno, chiara)
     await reaches(await edit(bruno, checklist, "# Checklist\n\nA typo."), chiara)

@@ -49,8 +49,8 @@ async def told(who: Inside) -> set[tuple[object, ...]]:
     await settle()
     feed = who.daemon.finding.news
     news = await feed.news(limit=100, bundled=False)
-    assert await feed.unread(bundled=False) == sum(one.personal for one in news.lines)
-    await feed.seen(news.upto)
+    assert await feed.count_unread(bundled=False) == sum(one.personal for one in news.lines)
+    await feed.mark_seen(news.upto)
     found = [
         (one.item.title, one.event or one.remark or one.since or one.reason)
         for one in news.lines
@@ -62,21 +62,25 @@ async def told(who: Inside) -> set[tuple[object, ...]]:
 
 async def watched(who: Inside) -> set[tuple[str | None, str]]:
     await settle()
-    found = await who.daemon.finding.watching.listed()
+    found = await who.daemon.finding.watch_list.list_watches()
     return {(one.circle, one.title if one.item else one.folder) for one in found}
 
 
 @pytest.mark.slow
 async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
-        watching = bruno.daemon.finding.watching
+        watching = bruno.daemon.finding.watch_list
         rota, lamps = await write(anna, "Rota", "ops/night"), await write(anna, "Lamps", "ops")
         menu, other = await write(anna, "Menu", "canteen"), await write(anna, "Other", "canteen")
         await settle()
-        await watching.begin(WatchedRequest(folder="ops"))
-        await watching.begin(WatchedRequest(menu))
-        await refused(watching.begin(WatchedRequest(folder="nowhere", circle=CIRCLE)), "no-such-folder")
-        assert 'its folder "ops"' in await refused(watching.end(WatchedRequest(rota)), "no-such-watch")
+        await watching.start_watching(WatchedRequest(folder="ops"))
+        await watching.start_watching(WatchedRequest(menu))
+        await refused(
+            watching.start_watching(WatchedRequest(folder="nowhere", circle=CIRCLE)), "no-such-folder"
+        )
+        assert 'its folder "ops"' in await refused(
+            watching.stop_watching(WatchedRequest(rota)), "no-such-watch"
+        )
 
         for old, new in (("apple", "fig"), ("pear", "plum"), ("fig", "date")):
             for item in (rota, other):
@@ -118,7 +122,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
             await told(laptop)
             await change(anna, other, "plum", "nut")
             assert await told(laptop) == await told(bruno) == {("Other", 4)}
-            await laptop.daemon.finding.watching.end(WatchedRequest(folder="site/running"))
+            await laptop.daemon.finding.watch_list.stop_watching(WatchedRequest(folder="site/running"))
             assert await watched(bruno) == {(CIRCLE, "Menu")}
         assert await watched(anna) == set()
 
@@ -131,13 +135,13 @@ async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_au
         async def entries() -> set[tuple[str, object]]:
             await settle()
             lines = [one for one in (await feed.news(limit=100, bundled=False)).lines if one.personal]
-            assert await feed.unread() == len(lines)
+            assert await feed.count_unread() == len(lines)
             return {(one.item.title, one.event or one.changed) for one in lines}
 
         (file := tmp_path / "map.bin").write_bytes(bytes(range(256)))
         drawn = await anna.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))
         await settle()
-        await bruno.daemon.finding.watching.begin(WatchedRequest(circle=CIRCLE))
+        await bruno.daemon.finding.watch_list.start_watching(WatchedRequest(circle=CIRCLE))
         await anna.daemon.library.items.edit(drawn.item, EditRequest(title="Map"))
         # A file has no difference to lead to.
         assert await told(bruno) == {("Map", "version")}

@@ -256,22 +256,22 @@ def test_a_home_view_searches_for_few_hints(four, monkeypatch):
         bea.pkn("ask", f"Who has van {number}?", "--to", "works")
     settle()
     questions, run = bea.inside.daemon.finding.questions, Background.current().run
-    run(questions.waiting())
+    run(questions.list_waiting())
     bea.publish("# Diary\n\nRain.", "--to", "private")
     settle()
     made = []
-    row = QuestionList._row
+    row = QuestionList._build_row
 
     def counted_row(*given, **how):
         made.append(how)
         return row(*given, **how)
 
-    monkeypatch.setattr(QuestionList, "_row", counted_row)
-    first = run(questions.most_urgent(None, 5))[0]
+    monkeypatch.setattr(QuestionList, "_build_row", counted_row)
+    first = run(questions.list_most_urgent(None, 5))[0]
     assert (first.item, first.act) == (referral, "send-note")
     assert made == [{"with_hints": True}] * 12
     do(bea, "questions", "skip", referral)
-    assert len(run(questions.waiting())) == 20
+    assert len(run(questions.list_waiting())) == 20
 
 
 def test_the_relay_plans_only_what_has_changed(four, monkeypatch):
@@ -279,13 +279,13 @@ def test_the_relay_plans_only_what_has_changed(four, monkeypatch):
     keep_note(four)
     question, referral = pass_on(four)
     planned = []
-    plan = Relay._plan
+    plan = Relay._plan_subject
 
     def counted_plan(self, db, subject):
         planned.append(subject)
         return plan(self, db, subject)
 
-    monkeypatch.setattr(Relay, "_plan", counted_plan)
+    monkeypatch.setattr(Relay, "_plan_subject", counted_plan)
     for node in four:
         do(node, "comment", node.publish("# Diary\n\nRain.", "--to", "private"), "And wind.")
     assert not planned

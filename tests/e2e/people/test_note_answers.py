@@ -371,9 +371,9 @@ def offer_link(three, referral, question, *invite):
     link, finding = bea.pkn("invite", *invite)["invitation"], bea.inside.daemon.finding
 
     async def write():
-        to = await bea.inside.env.store.read(lambda db: finding.note_answers.addressee(db, referral))
+        to = await bea.inside.env.store.read(lambda db: finding.note_answers.find_addressee(db, referral))
         made = await finding.note_answers._enclosures.sign(f"# Connect\n\n{link}", {}, to.person)
-        await finding.note_answers.write(referral, to, "Shall we?", Enclosed(made, introduces=True))
+        await finding.note_answers.write_comment(referral, to, "Shall we?", Enclosed(made, introduces=True))
 
     Background.current().run(write())
     settle()

@@ -165,7 +165,7 @@ def test_a_result_names_its_slide(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_result_names_the_page_of_a_long_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pknd.finding.search.matching.texts.TEXT_BYTES", 100)
+    monkeypatch.setattr("pknd.finding.search.matching.texts.FIRST_READ_BYTES", 100)
     anna = InsideNode("Anna", tmp_path)
     (tmp_path / "manual.pdf").write_bytes(pdf(*["Keep the machine clean."] * 20, "", "Tighten the flywheel."))
     with running(anna):
@@ -191,7 +191,9 @@ def test_an_old_home_answers_while_it_is_indexed_again(
         old.pkn("publish", str(deck))
         old.pkn("comment", old.query("purchasing")[0]["item"], "Ask Will about it.")
     with monkeypatch.context() as patch:
-        patch.setattr("pknd.finding.search.matching.reading.unread", lambda *_: [])
+        patch.setattr(
+            "pknd.finding.search.matching.background_indexing.load_pending_documents", lambda *_: []
+        )
         with running(anna):
             assert anna.titles("purchasing") == anna.titles('"form to purchasing"') == ["To do"]
             assert anna.query("flywheel")[0]["passage"]

@@ -35,7 +35,7 @@ BY_WORDS, BY_MEANING = ["Seeds", "Vacation"], ["Vacation", "Seeds"]
 
 @pytest.fixture(autouse=True)
 def _patience_for_a_busy_machine(monkeypatch):
-    monkeypatch.setattr("pknd.finding.search.meaning.model._ANSWER_SECONDS", 60)
+    monkeypatch.setattr("pknd.finding.search.meaning.model._ANSWER_TIMEOUT_SECONDS", 60)
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import running, wait_for
@@ -139,7 +139,7 @@ def test_a_result_that_cannot_open_says_why(chain, tmp_path, monkeypatch):
     publish_with_picture(dora, tmp_path)
     item = anna.query("autoclave")[0]["item"]
     with monkeypatch.context() as patch:
-        patch.setattr("pknd.finding.copies.service.CARRIED_BYTES", 50_000)
+        patch.setattr("pknd.finding.copies.service.MAX_RELAYED_BYTES", 50_000)
         assert "passes on at most 50" in anna.run("show", item).stderr
     carla.pkn("config", "set", "relay_per_day", "100 KiB")
     assert "Carla passes on no more contents today" in anna.run("show", item).stderr

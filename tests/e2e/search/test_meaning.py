@@ -21,9 +21,9 @@ from pkn_cli.assistants import Allowed, server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
-from pknd.finding.search.meaning.indexer import sentences_in
+from pknd.finding.search.meaning.indexer import split_sentences
 from pknd.finding.search.meaning.model import Model
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import LENGTH, PUBLISHED, fingerprint
 from pknd.formats.hub.download import CONFIG, WEIGHTS, Download, ModelError
@@ -39,7 +39,7 @@ from tests.support.settling import settle
 from tests.support.sharing import rows
 
 needs_model = pytest.mark.needs("model")
-PATIENCE = "pknd.finding.search.meaning.model._ANSWER_SECONDS"
+PATIENCE = "pknd.finding.search.meaning.model._ANSWER_TIMEOUT_SECONDS"
 DAYS_OFF = "How many days off do I get?"
 VACATION = "# Vacation\n\nEach employee has five weeks of paid leave a year."
 BREAD = "# Sourdough\n\nFeed the starter, knead the dough and bake the loaf."
@@ -121,7 +121,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert not hit.by_meaning
         assert "Similar meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]
-        experts = await anna.daemon.finding.expert_search.who(WhoRequest(DAYS_OFF))
+        experts = await anna.daemon.finding.expert_search.find_experts(WhoRequest(DAYS_OFF))
         assert [one.author_name for one in experts.people] == ["Bruno"]
 
         for binding in ("-weeks", '-"paid leave"', '"days off"', "tag:food", "kind:file"):
@@ -135,7 +135,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         await anna.daemon.library.items.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
         assert await embedded(anna) == 3
         assert await found(anna, "making bread") == []
-        related = await anna.daemon.finding.expert_search.related(bread, limit=5)
+        related = await anna.daemon.finding.expert_search.find_related(bread, limit=5)
         assert "Vacation" in [one.title for one in related.items]
 
         workers()[0].kill()
@@ -321,7 +321,7 @@ def test_any_text_gets_vectors_whatever_shares_its_request() -> None:
     )
 )
 def test_sentences_lose_nothing_of_a_text(text: str) -> None:
-    sentences = list(sentences_in(text, str))
+    sentences = list(split_sentences(text, str))
     assert "".join(one.text for one in sentences).replace(" ", "") == "".join(text.split())
     assert all(" ".join(text[one.start :].split()).startswith(one.text) for one in sentences)
 

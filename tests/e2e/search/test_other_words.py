@@ -12,7 +12,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.languages import guess_language
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 from tests.support.homes import unpack
 from tests.support.inside import Inside, until_so
 from tests.support.liar import Liar
@@ -69,7 +69,7 @@ async def test_a_typing_error_is_corrected_and_a_right_word_is_not(daemon):
     result = await ask(daemon, "reciept")
     assert [(one.word, one.instead) for one in result.corrected] == [("reciept", "receipt")]
     assert [marked(hit) for hit in result.hits] == [["receipt"]]
-    assert (await daemon.finding.expert_search.who(WhoRequest("expnses"))).people
+    assert (await daemon.finding.expert_search.find_experts(WhoRequest("expnses"))).people
     assert await titles(daemon, "reciept", as_typed=True) == []
     for words in ("liberal", "botched", "gravel", '"reciept"', "reciept tag:other", "flwo"):
         result = await ask(daemon, words)
@@ -166,7 +166,7 @@ async def test_a_verb_with_its_particle_is_found_by_their_noun(daemon):
     assert await titles(daemon, "setup") == ["Setting up"]
     assert await titles(daemon, "login -badge") == await titles(daemon, "logout") == []
     for word in ("login", "workflow"):
-        assert (await daemon.finding.expert_search.who(WhoRequest(word))).people
+        assert (await daemon.finding.expert_search.find_experts(WhoRequest(word))).people
 
 
 @pytest.mark.slow

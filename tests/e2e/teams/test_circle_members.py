@@ -117,7 +117,7 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         updates = [one async for one in c.finding.queries.query(QueryRequest("text", circle="garden"))]
         assert [hit.title for hit in updates[-1].result.hits] == ["Inside"]
         assert await news(c, "garden") == {"Inside"}
-        await c.finding.news.seen((await c.finding.news.news(limit=20, bundled=False)).upto, "garden")
+        await c.finding.news.mark_seen((await c.finding.news.news(limit=20, bundled=False)).upto, "garden")
         assert await news(c) == {"Outside"}
 
         await c.library.remarks.rate(inside, 5)

@@ -212,12 +212,12 @@ def _items(router: Router, to: Services) -> None:
     bind(recognition.AGAIN, to.library.recognition.again)
     bind(recognition.CORRECT, to.library.corrections.correct)
     bind(remarks.SHARE, to.finding.referrals.share)
-    bind(questions.QUESTIONS, to.finding.questions.listed)
+    bind(questions.QUESTIONS, to.finding.questions.list_questions)
     bind(questions.CLOSE, to.finding.questions.close)
     bind(questions.REOPEN, to.finding.questions.reopen)
     bind(questions.SKIP, to.finding.questions.skip)
-    bind(questions.UNSKIP, lambda ref: to.finding.questions.skip(ref, wanted=False))
-    bind(questions.KEEP, lambda ref, asked: located(to.finding.kept_notes.keep(ref, asked)))
+    bind(questions.UNSKIP, lambda ref: to.finding.questions.skip(ref, is_skipped=False))
+    bind(questions.KEEP, lambda ref, asked: located(to.finding.kept_notes.keep_note(ref, asked)))
 
 
 def _shelf(router: Router, to: Services) -> None:
@@ -255,8 +255,8 @@ def _signing(router: Router, to: Services) -> None:
 def _finding(router: Router, to: Services) -> None:
     async def watch(asked: news.WatchedRequest) -> news.Watched:
         if asked.item:
-            await to.finding.copies.open(asked.item)
-        return await to.finding.watching.begin(asked)
+            await to.finding.copies.open_item(asked.item)
+        return await to.finding.watch_list.start_watching(asked)
 
     bind = router.bind
     bind(collections.TREE, to.library.collections.tree)
@@ -268,10 +268,12 @@ def _finding(router: Router, to: Services) -> None:
     bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
     bind(titles.TITLES, to.library.items.titles)
     bind(query.QUERY, to.finding.queries.query)
-    router.bind_any(discovering.WHO, to.finding.expert_search.who, whole=False)
-    router.bind_any(discovering.SOLVED_LIKE, to.finding.expert_search.solved_like, whole=False)
-    bind(meaning.OFFER_MODEL, to.finding.model_offers.take)
-    bind(discovering.RELATED, lambda ref, asked: to.finding.expert_search.related(ref, limit=asked.limit))
+    router.bind_any(discovering.WHO, to.finding.expert_search.find_experts, whole=False)
+    router.bind_any(discovering.SOLVED_LIKE, to.finding.expert_search.find_similar_solved, whole=False)
+    bind(meaning.OFFER_MODEL, to.finding.model_offers.take_offer)
+    bind(
+        discovering.RELATED, lambda ref, asked: to.finding.expert_search.find_related(ref, limit=asked.limit)
+    )
     bind(
         news.NEWS,
         lambda asked: to.finding.news.news(
@@ -282,13 +284,13 @@ def _finding(router: Router, to: Services) -> None:
         news.FOLLOW_NEWS,
         lambda asked: to.finding.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
     )
-    bind(news.MARK_SEEN, lambda asked: to.finding.news.seen(asked.upto, asked.circle, asked.entries))
-    bind(news.WATCH, to.finding.news.watch)
-    bind(news.WATCHES, to.finding.news.watches)
-    bind(news.SAVE_WATCH, to.finding.news.save)
-    bind(news.REMOVE_WATCH, to.finding.news.remove)
+    bind(news.MARK_SEEN, lambda asked: to.finding.news.mark_seen(asked.upto, asked.circle, asked.entries))
+    bind(news.WATCH, to.finding.news.stream_matches)
+    bind(news.WATCHES, to.finding.news.list_watches)
+    bind(news.SAVE_WATCH, to.finding.news.save_question)
+    bind(news.REMOVE_WATCH, to.finding.news.remove_question)
     bind(news.BEGIN_WATCHING, watch)
-    bind(news.END_WATCHING, to.finding.watching.end)
+    bind(news.END_WATCHING, to.finding.watch_list.stop_watching)
 
 
 def _transfer(router: Router, to: Services) -> None:

@@ -15,14 +15,14 @@ def opening_results(copies: Copies) -> Middleware:
         route = named.route.resource.canonical.removeprefix("/v1") if named.route.resource else ""
         if route.startswith("/items/{"):
             is_read = request.method == "GET" and route.count("/") == 2
-            await copies.open(
+            await copies.open_item(
                 next(iter(named.values())),
                 is_read=is_read,
                 is_download=route.endswith("/payload"),
                 is_local=request.query.get("fetch") in ("0", "false"),
             )
         elif route.startswith("/people/{"):
-            await copies.introduce(next(iter(named.values())))
+            await copies.store_author_name(next(iter(named.values())))
         return await handler(request)
 
     return opening

@@ -49,7 +49,7 @@ class Backlog:
         """The keys of unread entries by their numbers, which saves reading each record again."""
 
     async def pending(self) -> Pending | None:
-        requests, read_line = await self._news.to_read(), self._news.line_reader()
+        requests, read_line = await self._news.list_read_requests(), self._news.line_reader()
         return await self._env.store.read(lambda db: self._pending(db, requests, read_line))
 
     async def mark_shown(self, pending: Pending) -> None:

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
 from pknd.base.errors import DomainError
 from pknd.finding.copies.records import author_blocks, item_records, state_records
-from pknd.finding.copies.service import CARRIED_BYTES, CONTENT_SECONDS, Copies
+from pknd.finding.copies.service import CONTENT_TIMEOUT_SECONDS, MAX_RELAYED_BYTES, Copies
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.links.tables import comment_targets
 from pknd.network.channel.budgets import Bucket
@@ -32,7 +32,7 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.social.leads import is_hidden_lead
 
-_ERRANDS_AN_HOUR = 3600
+_MAX_RELAYED_PER_HOUR = 3600
 """Requests of one person that this machine passes on. A page with its pictures may take dozens."""
 _MAX_ASKERS = 1024
 _MAX_LINKED_ITEMS = 128
@@ -40,7 +40,7 @@ _MAX_REPLY_BLOCKS = 512
 
 
 class GoBetween:
-    """`charge` counts bytes against the day's limit for relaying, and tells whether they fit."""
+    """`charge_bytes` counts bytes against the day's limit for relaying, and tells whether they fit."""
 
     def __init__(
         self,
@@ -49,45 +49,47 @@ class GoBetween:
         sync: Sync,
         fetcher: Fetcher,
         copies: Copies,
-        charge: Callable[[AuthorId, int], bool],
+        charge_bytes: Callable[[AuthorId, int], bool],
     ) -> None:
-        self.forwarded = RecentHits()
+        self.forwarded_hits = RecentHits()
         """The hits of the queries that this machine has forwarded."""
         self._env, self._people, self._sync = env, people, sync
-        self._fetcher, self._copies, self._charge = fetcher, copies, charge
-        self._errands = LRUCache[AuthorId, Bucket](_MAX_ASKERS)
+        self._fetcher, self._copies, self._charge_bytes = fetcher, copies, charge_bytes
+        self._rate_limits = LRUCache[AuthorId, Bucket](_MAX_ASKERS)
 
-    async def give(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
+    async def answer_fetch(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
         asker = connection.peer.author
         if fetch.through is not None:
-            yield await self._answer(asker, fetch.ids[0], fetch.through)
+            yield await self._answer_relayed_fetch(asker, fetch.ids[0], fetch.through)
             return
-        amend = partial(self._amend, asker, fetch.devices)
+        amend = partial(self._amend_blocks, asker, fetch.devices)
         async for part in self._sync.give_records(connection, fetch, amend):
             yield part
 
-    def _amend(
-        self, asker: AuthorId, devices: bool, db: sqlite3.Connection, cid: Cid, blocks: list[bytes]
+    def _amend_blocks(
+        self, asker: AuthorId, with_devices: bool, db: sqlite3.Connection, cid: Cid, blocks: list[bytes]
     ) -> list[bytes]:
         """Add a forwarded hit or an author's name for a friend. Keep copies and leads from others."""
-        if blocks and self._is_kept_back(db, asker, decoded(blocks[-1])):
+        if blocks and self._would_reveal_lead(db, asker, decoded(blocks[-1])):
             return []
-        view, held = self._people.view, get(db, cid) if blocks else None
-        if held and (held.record.is_item or held.record.kind == "comment"):
-            copy = copy_of(db, held.record.item_id)
-            is_closed = copy and copy.covers(held.record) and (copy.lapsed or asker not in view.neighbours)
-            if is_closed and not is_shared(db, held.record.item_id, in_public=True):
-                blocks = []
-            elif devices and asker in view.neighbours:
-                return [*author_blocks(db, held.record.author, named=True), *blocks]
-        if not blocks and asker in view.neighbours and (hit := self.forwarded.get(cid)):
-            about = [one.block for one in hit.author_records] or author_blocks(
-                db, hit.record.author, named=True
+        view, stored = self._people.view, get(db, cid) if blocks else None
+        if stored and (stored.record.is_item or stored.record.kind == "comment"):
+            copy = copy_of(db, stored.record.item_id)
+            is_withheld = (
+                copy and copy.covers(stored.record) and (copy.lapsed or asker not in view.neighbours)
             )
-            return [*about, hit.record.block]
+            if is_withheld and not is_shared(db, stored.record.item_id, in_public=True):
+                blocks = []
+            elif with_devices and asker in view.neighbours:
+                return [*author_blocks(db, stored.record.author, with_profile=True), *blocks]
+        if not blocks and asker in view.neighbours and (hit := self.forwarded_hits.get(cid)):
+            author_info = [record.block for record in hit.author_records] or author_blocks(
+                db, hit.record.author, with_profile=True
+            )
+            return [*author_info, hit.record.block]
         return blocks
 
-    def _is_kept_back(self, db: sqlite3.Connection, asker: AuthorId, record: Record) -> bool:
+    def _would_reveal_lead(self, db: sqlite3.Connection, asker: AuthorId, record: Record) -> bool:
         """Tell whether a record would show a stranger whom the user's partners know."""
         view, author = self._people.view, record.author
         if asker in view.neighbours or asker == author:
@@ -95,59 +97,69 @@ class GoBetween:
         is_lead = author in view.leads or is_hidden_lead(db, author)
         return is_lead and not is_shared(db, record.item_id, in_public=True)
 
-    async def _answer(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
-        read, onward = self._env.store.read, replace(through, steps=through.steps - 1)
-        lacks = (
+    async def _answer_relayed_fetch(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
+        read, next_hop = self._env.store.read, replace(through, steps=through.steps - 1)
+        refusal = (
             "stranger"
             if asker not in self._people.view.neighbours
             else ""
-            if self._may_ask(asker)
+            if self._admit_request(asker)
             else "limit"
         )
-        if not lacks and (hit := self.forwarded.get(cid)):
-            await self._copies.take(hit)
+        if not refusal and (hit := self.forwarded_hits.get(cid)):
+            await self._copies.store_hit(hit)
         if through.content:
-            held = await read(
+            stored = await read(
                 lambda db: (
                     get(db, cid)
-                    if cid in {record.id for record in self._given(db, asker, through.item, whole=True)}
+                    if cid
+                    in {
+                        record.id
+                        for record in self._records_for_asker(db, asker, through.item, full_state=True)
+                    }
                     else None
                 )
             )
-            return m.Records((), lacks=lacks or (await self._carry(asker, held, onward) if held else "away"))
-        if not lacks:
-            await self._copies.update(through.item, onward.steps, asker)
-        return await read(lambda db: self._reply(db, asker, cid, through))
+            return m.Records(
+                (),
+                lacks=refusal
+                or (await self._fetch_content_for(asker, stored, next_hop) if stored else "away"),
+            )
+        if not refusal:
+            await self._copies.refresh_copy(through.item, next_hop.steps, asker)
+        return await read(lambda db: self._build_reply(db, asker, cid, through))
 
-    def _may_ask(self, asker: AuthorId) -> bool:
+    def _admit_request(self, asker: AuthorId) -> bool:
         now = self._env.monotonic()
-        return self._errands.setdefault(asker, Bucket(_ERRANDS_AN_HOUR, _ERRANDS_AN_HOUR / 3600, now)).allows(
-            1, now
-        )
+        return self._rate_limits.setdefault(
+            asker, Bucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
+        ).allows(1, now)
 
-    async def _carry(self, asker: AuthorId, held: StoredRecord, onward: m.Through) -> str:
+    async def _fetch_content_for(self, asker: AuthorId, version: StoredRecord, next_hop: m.Through) -> str:
         """Fetch a content for a peer, and return the value of `lacks`."""
-        payload = body_of(held.record).payload if held.record.is_item else None
-        if payload is None or await self._env.store.read(lambda db: is_complete(db, held.rowid)):
+        payload = body_of(version.record).payload if version.record.is_item else None
+        if payload is None or await self._env.store.read(lambda db: is_complete(db, version.rowid)):
             return "nothing"
-        here = partial(self._env.store.read, lambda db: bytes_used(db, held.rowid))
-        if payload.size > CARRIED_BYTES or not self._charge(asker, max(0, payload.size - await here())):
+        read_stored_bytes = partial(self._env.store.read, lambda db: bytes_used(db, version.rowid))
+        if payload.size > MAX_RELAYED_BYTES or not self._charge_bytes(
+            asker, max(0, payload.size - await read_stored_bytes())
+        ):
             return "limit"
-        reply = await self._copies.bring_content(held.record, onward.steps, asker)
-        began, seconds = self._env.monotonic(), CONTENT_SECONDS - 1
+        reply = await self._copies.request_content(version.record, next_hop.steps, asker)
+        started_at, timeout_s = self._env.monotonic(), CONTENT_TIMEOUT_SECONDS - 1
         lacks = "slow" if reply and reply.lacks == "slow" else "away"
         try:
-            if await self._fetcher.fetch(held, seconds, dial=False):
+            if await self._fetcher.fetch(version, timeout_s, dial=False):
                 return "nothing"
         except DomainError:
             lacks = "room"
-        if self._env.monotonic() - began >= seconds:
+        if self._env.monotonic() - started_at >= timeout_s:
             return "slow"
-        self._charge(asker, min(0, await here() - payload.size))
+        self._charge_bytes(asker, min(0, await read_stored_bytes() - payload.size))
         return lacks
 
-    def _given(
-        self, db: sqlite3.Connection, asker: AuthorId, item: Cid, *, whole: bool = False
+    def _records_for_asker(
+        self, db: sqlite3.Connection, asker: AuthorId, item: Cid, *, full_state: bool = False
     ) -> list[Record]:
         view = self._people.view
         if asker not in view.neighbours and copy_of(db, item) and not is_shared(db, item, in_public=True):
@@ -156,15 +168,17 @@ class GoBetween:
         if (current := current_version(db, item)) and current.record.author in view.leads:
             authors |= {current.record.author}
         records = item_records(db, item, authors)
-        if whole and records and records[0].is_item:
+        if full_state and records and records[0].is_item:
             records += state_records(db, records[0], authors)
-        given = {record.id: record for record in records if record.author not in view.blocked}
-        return [record for record in given.values() if not self._is_kept_back(db, asker, record)]
+        records_by_id = {record.id: record for record in records if record.author not in view.blocked}
+        return [record for record in records_by_id.values() if not self._would_reveal_lead(db, asker, record)]
 
-    def _reply(self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
+    def _build_reply(
+        self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, through: m.Through
+    ) -> m.Records:
         """Give an item and those that it links, as far as one message holds them."""
         item = through.item
-        if not (records := self._given(db, asker, item, whole=through.whole)):
+        if not (records := self._records_for_asker(db, asker, item, full_state=through.whole)):
             return m.Records((), (cid,))
         links, heads = list[Cid](), {records[0].id, *state_of(db, item).heads}
         for record in records:
@@ -176,15 +190,21 @@ class GoBetween:
                 and len(links) < _MAX_LINKED_ITEMS
             ):
                 links += comment_targets(db, records[0], record.author, record.body.text)[0].values()
-        others = [other for other in dict.fromkeys(links) if other != item]
-        linked = [record for other in others[:_MAX_LINKED_ITEMS] for record in self._given(db, asker, other)]
+        linked_items = [other for other in dict.fromkeys(links) if other != item]
+        linked_records = [
+            record
+            for other in linked_items[:_MAX_LINKED_ITEMS]
+            for record in self._records_for_asker(db, asker, other)
+        ]
         blocks, authors = list[bytes](), set[AuthorId]()
-        for record in records + sorted(linked, key=lambda one: one.kind != "file"):
+        for record in records + sorted(linked_records, key=lambda record: record.kind != "file"):
             if record.author not in authors:
                 authors.add(record.author)
-                blocks += author_blocks(db, record.author, named=asker in self._people.view.neighbours)
+                blocks += author_blocks(db, record.author, with_profile=asker in self._people.view.neighbours)
             blocks.append(record.block)
-        fitting = sum(size <= m.MAX_RECORD_BYTES for size in accumulate(map(len, blocks[:_MAX_REPLY_BLOCKS])))
+        fitting_count = sum(
+            size <= m.MAX_RECORD_BYTES for size in accumulate(map(len, blocks[:_MAX_REPLY_BLOCKS]))
+        )
         copy = copy_of(db, item)
-        age = max(0, self._env.now() - copy.confirmed) if copy else 0
-        return m.Records(tuple(blocks[:fitting]), age_ms=age, whole=through.whole)
+        age_ms = max(0, self._env.now() - copy.confirmed) if copy else 0
+        return m.Records(tuple(blocks[:fitting_count]), age_ms=age_ms, whole=through.whole)

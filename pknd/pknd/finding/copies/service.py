@@ -21,16 +21,23 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, did_key, is_record_cid
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.finding.copies.records import Source, belonging, is_news, lead_copy, store_copies, store_strangers
-from pknd.finding.copies.suppliers import (
-    Wanted,
-    missing_shares,
-    wanted_from,
-    wanted_links,
-    wanted_target,
-    wanted_update,
+from pknd.finding.copies.records import (
+    CopySource,
+    copy_for_lead_item,
+    is_worth_storing,
+    select_relevant_records,
+    store_copies,
+    store_stranger_records,
 )
-from pknd.finding.search.peers.peer_query import valid_records
+from pknd.finding.copies.suppliers import (
+    FetchPlan,
+    plan_link_target,
+    plan_missing_links,
+    plan_missing_shares,
+    plan_refreshes,
+    plan_update,
+)
+from pknd.finding.search.peers.peer_query import decode_valid_records
 from pknd.finding.search.peers.recent_hits import HitSource, RecentHits
 from pknd.library.references import find_item, id_range
 from pknd.library.versions.item_text import held_versions
@@ -49,20 +56,20 @@ from pknd.storage.store.records.lookup import travelling, versions
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened, put_copy
 
-CARRIED_BYTES = 32 * 1024 * 1024
+MAX_RELAYED_BYTES = 32 * 1024 * 1024
 """The largest content that a go-between fetches for somebody."""
-CONTENT_SECONDS, _RECORD_SECONDS = 20.0, 1.0
+CONTENT_TIMEOUT_SECONDS, _RECORD_TIMEOUT_SECONDS = 20.0, 1.0
 """Patience for each step of the way."""
-_ASLEEP_SECONDS = 45.0
+_UNRESPONSIVE_SECONDS = 45.0
 """A peer that did not answer delays no reading for this long. By then pings have ended a dead connection."""
-_AT_ONCE = 2
+_MAX_CONCURRENT_REQUESTS = 2
 """Requests of each kind on a connection. Queries share its eight places."""
-_ROUND_SECONDS, _ROUND_COPIES = 3600.0, 50
+_REFRESH_SECONDS, _MAX_COPIES_PER_ROUND = 3600.0, 50
 _MAX_ASKED_PEERS = 3
 """People who are asked for one item, in turn."""
-_READING_LINKS, _REMEMBERED_LINKS, _LINK_SECONDS = 16, 4096, 600.0
+_MAX_LINKS_PER_READ, _MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS = 16, 4096, 600.0
 """Missing links that one reading asks for. A dead one delays no further reading for this long."""
-_PROBLEMS = {
+_FAILURE_MESSAGES = {
     "away": "{} could not get it, since no computer that has it is connected there",
     "limit": "{} passes on no more contents today",
     "room": "{} has no room to pass it on",
@@ -77,63 +84,67 @@ class Copies:
     def __init__(
         self, env: Environment, people: People, network: Network, sync: Sync, fetcher: Fetcher
     ) -> None:
-        self.results = RecentHits()
+        self.recent_hits = RecentHits()
         """The hits that the user's searches have shown."""
         self._env, self._people, self._network, self._sync = env, people, network, sync
-        self._places: WeakKeyDictionary[Connection, list[asyncio.Semaphore]] = WeakKeyDictionary()
+        self._request_slots: WeakKeyDictionary[Connection, list[asyncio.Semaphore]] = WeakKeyDictionary()
         self._fetcher = fetcher
-        self._asleep_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
-        self._asked_links = TTLCache[Cid, bool](_REMEMBERED_LINKS, _LINK_SECONDS, env.monotonic)
-        self._fetching_shares = asyncio.Lock()
+        self._unresponsive_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
+        self._requested_links = TTLCache[Cid, bool](_MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS, env.monotonic)
+        self._shares_lock = asyncio.Lock()
 
-    async def open(
-        self, typed: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
+    async def open_item(
+        self, ref: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
     ) -> None:
         """Store the result or linked item that a reference names. If it `is_read`, bring it up to date."""
         # The route itself tells the user what is wrong with the reference.
         low = high = b""
         with suppress(DomainError):
-            low, high = id_range(split_version(without_address(typed))[0])
+            low, high = id_range(split_version(without_address(ref))[0])
         view = self._people.view
         hits = [
-            one
-            for one in self.results.values()
-            if low <= one.record.id <= high or low <= one.record.item_id <= high
+            hit
+            for hit in self.recent_hits.values()
+            if low <= hit.record.id <= high or low <= hit.record.item_id <= high
         ]
         for hit in hits:
-            await self.take(hit)
-            self.results.pop(hit.record.id, None)
+            await self.store_hit(hit)
+            self.recent_hits.pop(hit.record.id, None)
 
-        def find(db: sqlite3.Connection) -> tuple[Copy | None, Wanted | None, list[Wanted]]:
+        def plan_fetches(db: sqlite3.Connection) -> tuple[Copy | None, FetchPlan | None, list[FetchPlan]]:
             try:
-                record = find_item(db, typed).record
+                record = find_item(db, ref).record
             except DomainError as error:
                 is_id = error.code == ErrorCode.NO_SUCH_ITEM and low == high and is_record_cid(Cid(low))
-                return None, wanted_target(db, Cid(low), view) if is_id and not is_local else None, []
+                return None, plan_link_target(db, Cid(low), view) if is_id and not is_local else None, []
             # An update could delete the very version that a download names.
             item, is_version = record.item_id, record.item is not None and low <= record.id <= high
-            is_due = is_read or hits or (is_download and not is_version)
-            update = wanted_update(db, item, view) if is_due else None
-            copy = copy_of(db, item) or lead_copy(db, record, view, self._env.now())
-            return copy, update, wanted_links(db, item, view) if is_read else []
+            needs_update = is_read or hits or (is_download and not is_version)
+            update = plan_update(db, item, view) if needs_update else None
+            copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
+            return copy, update, plan_missing_links(db, item, view) if is_read else []
 
-        copy, wanted, links = await self._env.store.read(find)
+        copy, plan, links = await self._env.store.read(plan_fetches)
         if copy and not copy.opened:
-            await self._env.store.write(partial(_open_copy, copy=copy))
+            await self._env.store.write(partial(_record_copy_opened, copy=copy))
         if is_local:
             return
-        if wanted:
-            await self._bring(wanted, is_opened=True)
-        if wanted and is_read:
-            *_, links = await self._env.store.read(find)
-        links = [link for link in links if link.item not in self._asked_links and self._peers(link.people)]
-        self._asked_links.update((link.item, True) for link in links[:_READING_LINKS])
-        await asyncio.gather(*map(self._bring, links[:_READING_LINKS]))
+        if plan:
+            await self._fetch_state(plan, is_opened=True)
+        if plan and is_read:
+            *_, links = await self._env.store.read(plan_fetches)
+        links = [
+            link
+            for link in links
+            if link.item not in self._requested_links and self._connections_to(link.people)
+        ]
+        self._requested_links.update((link.item, True) for link in links[:_MAX_LINKS_PER_READ])
+        await asyncio.gather(*map(self._fetch_state, links[:_MAX_LINKS_PER_READ]))
 
-    async def introduce(self, typed: str) -> None:
+    async def store_author_name(self, typed_key: str) -> None:
         """Store the name of a search result's author, if the user types their key."""
-        key = typed.removeprefix("did:key:")
-        hits = {one.record.author: one for one in self.results.values() if one.author_records}
+        key = typed_key.removeprefix("did:key:")
+        hits = {hit.record.author: hit for hit in self.recent_hits.values() if hit.author_records}
         for author, hit in hits.items():
             if (
                 key.startswith(short_key(author))
@@ -142,186 +153,219 @@ class Copies:
             ):
                 view, now = self._people.view, self._env.now()
                 await self._env.store.write(
-                    partial(store_strangers, records=hit.author_records, view=view, now=now)
+                    partial(store_stranger_records, records=hit.author_records, view=view, now=now)
                 )
                 await self._people.refresh()
 
-    async def take(self, hit: HitSource) -> None:
-        source = Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours)
-        await self._store(hit.record.item_id, [*hit.author_records, hit.record], source)
+    async def store_hit(self, hit: HitSource) -> None:
+        source = CopySource(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours)
+        await self._store_records(hit.record.item_id, [*hit.author_records, hit.record], source)
 
-    async def update(
+    async def refresh_copy(
         self, item: Cid, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
     ) -> None:
         """Ask for the present state of a held item, unless sync keeps it current."""
-        if wanted := await self._env.store.read(partial(wanted_update, item=item, view=self._people.view)):
-            people = tuple(person for person in wanted.people if person != asker)
-            await self._bring(wanted._replace(people=people), steps)
+        if plan := await self._env.store.read(partial(plan_update, item=item, view=self._people.view)):
+            people = tuple(person for person in plan.people if person != asker)
+            await self._fetch_state(plan._replace(people=people), steps)
 
     async def fetch_shared(self, sender: AuthorId, items: Collection[Cid]) -> None:
         """Ask the person who has sent shares of some items for those that are missing."""
-        async with self._fetching_shares:
-            missing = await self._env.store.read(partial(missing_shares, sent=items))
-            for share in missing[:_ROUND_COPIES]:
-                await self._bring(share._replace(people=(sender,)), is_opened=True, is_patient=True)
+        async with self._shares_lock:
+            missing = await self._env.store.read(partial(plan_missing_shares, shared_items=items))
+            for share in missing[:_MAX_COPIES_PER_ROUND]:
+                await self._fetch_state(share._replace(people=(sender,)), is_opened=True, long_timeout=True)
 
-    async def bring_content(
+    async def request_content(
         self, record: Record, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
     ) -> m.Records | None:
         """Have the next peer on the way to a version's author fetch its content. None if none answers."""
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
-        if (connection := self._next_peer(record, copy, asker)) is None or steps < 1:
+        if (connection := self._choose_next_hop(record, copy, asker)) is None or steps < 1:
             return None
         through = m.Through(record.item_id, steps, content=True)
-        return await self._request(connection, record.id, through, steps * CONTENT_SECONDS)
+        return await self._request_records(connection, record.id, through, steps * CONTENT_TIMEOUT_SECONDS)
 
-    async def ask_for_content(self, record: Record) -> str | None:
+    async def fetch_via_go_between(self, record: Record) -> str | None:
         """Have a go-between fetch a content. Return None if it has it now, or else any reason to tell."""
         view, payload = self._people.view, body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
-        if (peer := self._next_peer(record, copy, None)) is None:
+        if (connection := self._choose_next_hop(record, copy, None)) is None:
             return f"it came through {view.called(copy.supplier)}, who is not connected" if copy else ""
-        if payload is None or record.author in (view.me, peer.peer.author):
+        if payload is None or record.author in (view.me, connection.peer.author):
             return ""
-        name = view.called(peer.peer.author)
-        if payload.size > CARRIED_BYTES:
-            return f"{name} does not have it, and passes on at most {amounts.size(CARRIED_BYTES)}"
-        reply = await self.bring_content(record)
+        name = view.called(connection.peer.author)
+        if payload.size > MAX_RELAYED_BYTES:
+            return f"{name} does not have it, and passes on at most {amounts.size(MAX_RELAYED_BYTES)}"
+        reply = await self.request_content(record)
         if reply is None:
             return f"{name} did not answer"
         if reply.lacks == "nothing":
             return None
-        return _PROBLEMS.get(reply.lacks, "{} does not have it, and needs a newer pkn to fetch it").format(
-            name
-        )
+        return _FAILURE_MESSAGES.get(
+            reply.lacks, "{} does not have it, and needs a newer pkn to fetch it"
+        ).format(name)
 
     async def run(self) -> None:
         """Have copies and shared items confirmed when their supplier connects, and every hour."""
-        wakeup, met = self._env.store.changes.wakeup(Topic.CONNECTIONS), WeakSet[Connection]()
-        asked, due = dict[Cid, float](), 0.0
+        wakeup, handled_connections = self._env.store.changes.wakeup(Topic.CONNECTIONS), WeakSet[Connection]()
+        last_asked_at, next_round_at = dict[Cid, float](), 0.0
         while True:
-            if self._env.monotonic() >= due:
-                met, due = WeakSet(), self._env.monotonic() + _ROUND_SECONDS
-            new = {one.peer.author for one in self._network.connections.values() if one not in met}
-            met.update(self._network.connections.values())
-            if new:
-                copies, shares = await self._env.store.read(partial(wanted_from, people=new))
+            if self._env.monotonic() >= next_round_at:
+                handled_connections, next_round_at = WeakSet(), self._env.monotonic() + _REFRESH_SECONDS
+            new_people = {
+                connection.peer.author
+                for connection in self._network.connections.values()
+                if connection not in handled_connections
+            }
+            handled_connections.update(self._network.connections.values())
+            if new_people:
+                copies, shares = await self._env.store.read(partial(plan_refreshes, people=new_people))
                 for group in shares, copies:
                     # In turns, so that copies which nobody confirms do not keep the others waiting.
-                    for wanted in sorted(group, key=lambda wanted: asked.get(wanted.item, -1.0))[
-                        :_ROUND_COPIES
+                    for plan in sorted(group, key=lambda plan: last_asked_at.get(plan.item, -1.0))[
+                        :_MAX_COPIES_PER_ROUND
                     ]:
-                        asked[wanted.item] = self._env.monotonic()
-                        await self._confirm(wanted)
-            await wakeup.wait(due - self._env.monotonic())
+                        last_asked_at[plan.item] = self._env.monotonic()
+                        await self._confirm_copy(plan)
+            await wakeup.wait(next_round_at - self._env.monotonic())
 
-    async def _confirm(self, wanted: Wanted) -> None:
+    async def _confirm_copy(self, plan: FetchPlan) -> None:
         """Update a copy, or fetch a shared item. One that the user could read offline stays so."""
-        read, item = self._env.store.read, wanted.item
-        if (old := await read(partial(current_version, item=item))) is None:
-            await self._bring(wanted, is_opened=True, is_patient=True)
+        read, item = self._env.store.read, plan.item
+        if (old_version := await read(partial(current_version, item=item))) is None:
+            await self._fetch_state(plan, is_opened=True, long_timeout=True)
             return
 
         def is_readable(db: sqlite3.Connection) -> bool:
             if (copy := copy_of(db, item)) and not copy.opened:
                 return False
             # Sync brings a lead's next version without its text.
-            known = versions(db, item) if old.record.author in self._people.view.leads else [old]
+            known = (
+                versions(db, item) if old_version.record.author in self._people.view.leads else [old_version]
+            )
             return any(is_complete(db, version.rowid) for version in known)
 
         was_readable = await read(is_readable)
-        await self.update(item)
+        await self.refresh_copy(item)
         wording = (await read(partial(state_of, item=item))).wording
         ids = (*wording.merged, *wording.awaited) if was_readable else ()
-        for new in await read(partial(held_versions, ids=ids)):
-            if (payload := body_of(new.record).payload) and payload.size <= CARRIED_BYTES:
+        for new_version in await read(partial(held_versions, ids=ids)):
+            if (payload := body_of(new_version.record).payload) and payload.size <= MAX_RELAYED_BYTES:
                 # Without room, the next reading says so.
                 with suppress(DomainError):
-                    await self._fetcher.fetch(new, CONTENT_SECONDS)
+                    await self._fetcher.fetch(new_version, CONTENT_TIMEOUT_SECONDS)
 
-    async def _bring(
+    async def _fetch_state(
         self,
-        wanted: Wanted,
+        plan: FetchPlan,
         steps: int = m.MAX_THROUGH_STEPS,
         *,
         is_opened: bool = False,
-        is_patient: bool = False,
+        long_timeout: bool = False,
     ) -> None:
         """Ask people in turn for an item's state, and store the first reply that has any of it."""
-        item, view = wanted.item, self._people.view
-        held, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
-        seconds = steps * (CONTENT_SECONDS if is_patient else _RECORD_SECONDS)
+        item, view = plan.item, self._people.view
+        stored, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
+        timeout_s = steps * (CONTENT_TIMEOUT_SECONDS if long_timeout else _RECORD_TIMEOUT_SECONDS)
         # A peer gives a passer-by's item only by the id of a version.
-        ways = [m.Through(item, steps, whole=True), *([None] if is_opened and not held else [])]
-        for connection, through in product(self._peers(wanted.people, copy) if steps else (), ways):
-            peer, is_asleep = connection.peer, self._env.monotonic() < self._asleep_until.get(connection, 0.0)
-            if is_asleep or not (reply := await self._request(connection, wanted.version, through, seconds)):
+        request_forms = [m.Through(item, steps, whole=True), *([None] if is_opened and not stored else [])]
+        for connection, through in product(
+            self._connections_to(plan.people, copy) if steps else (), request_forms
+        ):
+            peer, is_unresponsive = (
+                connection.peer,
+                self._env.monotonic() < self._unresponsive_until.get(connection, 0.0),
+            )
+            if is_unresponsive or not (
+                reply := await self._request_records(connection, plan.version, through, timeout_s)
+            ):
                 continue
-            records = await asyncio.to_thread(valid_records, reply.blocks)
+            records = await asyncio.to_thread(decode_valid_records, reply.blocks)
             records = [record for record in records if record.author not in view.blocked]
-            named = (record for record in records if record.id == wanted.version and record.is_item)
-            known, is_trusted = held.record if held else next(named, None), peer.author in view.neighbours
-            confirmed, is_whole = self._env.now() - reply.age_ms, is_trusted and reply.whole
-            source = Source(peer.author, peer.device, confirmed, is_trusted, is_whole, is_opened)
+            requested_versions = (
+                record for record in records if record.id == plan.version and record.is_item
+            )
+            known_version, is_trusted = (
+                stored.record if stored else next(requested_versions, None),
+                peer.author in view.neighbours,
+            )
+            confirmed_at, has_full_state = self._env.now() - reply.age_ms, is_trusted and reply.whole
+            source = CopySource(peer.author, peer.device, confirmed_at, is_trusted, has_full_state, is_opened)
             # A link may name a later version.
-            meant = known.item_id if known else item
-            if kept := belonging(records, meant, known, source):
-                await self._store(meant, kept, source)
+            actual_item = known_version.item_id if known_version else item
+            if relevant := select_relevant_records(records, actual_item, known_version, source):
+                await self._store_records(actual_item, relevant, source)
                 return
 
-    async def _request(
-        self, connection: Connection, version: Cid, through: m.Through | None, seconds: float
+    async def _request_records(
+        self, connection: Connection, version: Cid, through: m.Through | None, timeout_s: float
     ) -> m.Records | None:
-        places = self._places.setdefault(connection, [asyncio.Semaphore(_AT_ONCE) for _ in range(2)])
+        slots = self._request_slots.setdefault(
+            connection, [asyncio.Semaphore(_MAX_CONCURRENT_REQUESTS) for _ in range(2)]
+        )
         fetch = m.Fetch((version,), devices=True, through=through)
         try:
-            async with asyncio.timeout(seconds), places[bool(through and through.content)]:
-                parts = [part async for part in fetch_records(connection, fetch, timeout_s=seconds)]
+            async with asyncio.timeout(timeout_s), slots[bool(through and through.content)]:
+                parts = [part async for part in fetch_records(connection, fetch, timeout_s=timeout_s)]
         except (ConnectionClosed, TimeoutError):
-            self._asleep_until[connection] = self._env.monotonic() + _ASLEEP_SECONDS
+            self._unresponsive_until[connection] = self._env.monotonic() + _UNRESPONSIVE_SECONDS
             return None
         blocks = dict.fromkeys(block for part in parts for block in part.blocks)
         return replace(parts[0], blocks=tuple(blocks)) if parts else None
 
-    def _peers(self, people: Sequence[AuthorId], copy: Copy | None = None) -> list[Connection]:
+    def _connections_to(self, people: Sequence[AuthorId], copy: Copy | None = None) -> list[Connection]:
         """List the connections to some people in their order, the device that gave a copy first."""
-        found = [link for link in self._network.connections.values() if link.peer.author in people]
-        found.sort(
-            key=lambda link: (people.index(link.peer.author), link.peer.device != (copy and copy.device))
+        connections = [
+            connection
+            for connection in self._network.connections.values()
+            if connection.peer.author in people
+        ]
+        connections.sort(
+            key=lambda connection: (
+                people.index(connection.peer.author),
+                connection.peer.device != (copy and copy.device),
+            )
         )
-        return found[:_MAX_ASKED_PEERS]
+        return connections[:_MAX_ASKED_PEERS]
 
-    def _next_peer(self, record: Record, copy: Copy | None, asker: AuthorId | None) -> Connection | None:
+    def _choose_next_hop(
+        self, record: Record, copy: Copy | None, asker: AuthorId | None
+    ) -> Connection | None:
         """Choose the author, the supplier, a partner who named the author, or a friend who syncs them."""
         view, author = self._people.view, record.author
-        order = [author, copy.supplier if copy else view.introducers.get(author), *view.leads.get(author, ())]
-        fitting = [
-            one
-            for device, one in self._network.connections.items()
-            if (person := one.peer.author) != asker
-            and (person in order or (person in view.neighbours and author in self._sync.held_by(device)))
+        preferred = [
+            author,
+            copy.supplier if copy else view.introducers.get(author),
+            *view.leads.get(author, ()),
+        ]
+        candidates = [
+            connection
+            for device, connection in self._network.connections.items()
+            if (person := connection.peer.author) != asker
+            and (person in preferred or (person in view.neighbours and author in self._sync.held_by(device)))
         ]
         return min(
-            fitting,
-            key=lambda one: (
-                [*order, one.peer.author].index(one.peer.author),
-                one.peer.device not in (record.by, copy and copy.device),
-                one.rtt_ms or 0.0,
+            candidates,
+            key=lambda connection: (
+                [*preferred, connection.peer.author].index(connection.peer.author),
+                connection.peer.device not in (record.by, copy and copy.device),
+                connection.rtt_ms or 0.0,
             ),
             default=None,
         )
 
-    async def _store(self, item: Cid, records: Sequence[Record], source: Source) -> None:
+    async def _store_records(self, item: Cid, records: Sequence[Record], source: CopySource) -> None:
         store, view, now = self._env.store, self._people.view, self._env.now()
-        if await store.read(lambda db: is_news(db, item, records, source, view)):
-            about_people = [record.id for record in records if not record.is_item and not record.item]
-            are_held = await store.read(lambda db: all(travelling(db, cid) for cid in about_people))
+        if await store.read(lambda db: is_worth_storing(db, item, records, source, view)):
+            author_info_ids = [record.id for record in records if not record.is_item and not record.item]
+            knows_authors = await store.read(lambda db: all(travelling(db, cid) for cid in author_info_ids))
             await store.write(lambda db: store_copies(db, item, records, source, view, now))
-            if not are_held:
+            if not knows_authors:
                 await self._people.refresh()
 
 
-def _open_copy(db: sqlite3.Connection, copy: Copy) -> None:
+def _record_copy_opened(db: sqlite3.Connection, copy: Copy) -> None:
     if copy_of(db, copy.item) is None:
         put_copy(db, copy)
     mark_opened(db, copy.item)

@@ -40,69 +40,74 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
 
-class Event(NamedTuple):
+class NewsEvent(NamedTuple):
     name: str
     actor: AuthorId
 
 
-def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
+def detect_event(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> NewsEvent | None:
     """Return what a newly stored record did to its item, such as "trashed" or "erased". None if no event.
 
     An erasure reaches this function only if it erased other people's work.
     """
-    if came.kind == DROP:
-        return Event(ERASED, came.author)
-    if came.kind != PLACE and came.kind not in ITEM_KINDS:
+    if arrival.kind == DROP:
+        return NewsEvent(ERASED, arrival.author)
+    if arrival.kind != PLACE and arrival.kind not in ITEM_KINDS:
         return None
-    if not came.later:
-        copy = copy_of(db, came.item) if came.author == me else None
-        return None if copy is None else Event(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
-    if came.is_join or (held := get_row(db, came.rowid)) is None:
+    if not arrival.later:
+        copy = copy_of(db, arrival.item) if arrival.author == me else None
+        return None if copy is None else NewsEvent(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
+    if arrival.is_join or (stored := get_row(db, arrival.rowid)) is None:
         return None
-    record, state = held.record, state_of(db, came.item)
-    if record.is_item and _missed_own_drop(db, record, me):
-        return Event(LATE, record.author)
+    record, state = stored.record, state_of(db, arrival.item)
+    if record.is_item and _edits_erased_text(db, record, me):
+        return NewsEvent(LATE, record.author)
     if not record.is_item and record.id != state.trash.id:
         return None
-    if state.trash.heads and not state.is_trashed and (revival := _revival(db, record, state, me)):
+    if state.trash.heads and not state.is_trashed and (revival := _detect_revival(db, record, state, me)):
         return revival
     if record.is_item or record.author == me:
         return None
-    return Event(TRASHED if state.trash.heads else RESTORED, record.author)
+    return NewsEvent(TRASHED if state.trash.heads else RESTORED, record.author)
 
 
-def late_event(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
+def detect_late_version(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> NewsEvent | None:
     """Tell its writers and the admins of a late version, unless its author has written a later one."""
-    held = get_row(db, came.rowid) if came.kind in ITEM_KINDS else None
-    if held is None or not is_late(db, held) or is_concealed(db, held):
+    stored = get_row(db, arrival.rowid) if arrival.kind in ITEM_KINDS else None
+    if stored is None or not is_late(db, stored) or is_concealed(db, stored):
         return None
-    version, state = held.record, state_of(db, came.item)
-    erasures = [drop for drop in drops_of(db, came.item, by_admins=True) if drop.cleaned]
+    version, state = stored.record, state_of(db, arrival.item)
+    erasures = [drop for drop in drops_of(db, arrival.item, by_admins=True) if drop.cleaned]
     if any(drop.about == version.id and drop.record.author == version.author for drop in erasures):
-        return Event(ERASURE_LATE, version.author)
-    later = (one.record for one in held_versions(db, state.late[: state.late.index(version.id)][-REPLACES:]))
-    if any(one.author == version.author and version.id in one.replaces for one in later):
+        return NewsEvent(ERASURE_LATE, version.author)
+    later_versions = (
+        stored.record for stored in held_versions(db, state.late[: state.late.index(version.id)][-REPLACES:])
+    )
+    if any(
+        successor.author == version.author and version.id in successor.replaces
+        for successor in later_versions
+    ):
         return None
     if me not in authors_of(version):
-        return Event(LATE, version.author)
+        return NewsEvent(LATE, version.author)
     # The drops may still be on their way.
     erasers = [drop.record for drop in erasures] or [head.record for head in held_versions(db, state.heads)]
-    return Event(OWN_LATE, erasers[-1].author)
+    return NewsEvent(OWN_LATE, erasers[-1].author)
 
 
-def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
+def correct_event(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
     """Correct a stored news event by the item's current state. Return the event's name and the item's id.
 
     For example, "erased" becomes "moved" once the item's copy for another audience has arrived.
     """
-    if event in (ERASED, TRASHED) and (new := shown_item_of(db, state.item)) is not None:
-        return MOVED, new
+    if event in (ERASED, TRASHED) and (new_item := shown_item_of(db, state.item)) is not None:
+        return MOVED, new_item
     if event == ERASED and state.ended == ENDED_MOVED:
         return MOVED_AWAY, state.item
     return PARTLY_ERASED if event == ERASED and not state.ended else event, state.item
 
 
-def _missed_own_drop(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
+def _edits_erased_text(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
     """Tell whether a version is an edit of text that the user erased, and so may bring that text back.
 
     An edit that also follows the cleaned version does not count.
@@ -121,7 +126,9 @@ def _missed_own_drop(db: sqlite3.Connection, version: Record, me: AuthorId) -> b
     return any(map(is_missed, drops))
 
 
-def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId) -> Event | None:
+def _detect_revival(
+    db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId
+) -> NewsEvent | None:
     """Return a news event if an edit brought an item back from the trash, and the user trashed or edited it.
 
     The records involved arrive in any order. Only the last to arrive gives the event, so it is reported once.
@@ -133,15 +140,19 @@ def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: Autho
     if trash.author is None or not set(trash.heads) <= history.versions.keys() | history.dropped:
         return None
     trashed = history.upto(trash.heads)
-    later = [history.versions[cid] for cid in history.upto(state.heads) - trashed if cid in history.versions]
-    first = [one for one in later if trashed.issuperset(one.replaces)]
-    if record.id != trash.id and record.id not in trash.heads and record not in first:
+    later_versions = [
+        history.versions[cid] for cid in history.upto(state.heads) - trashed if cid in history.versions
+    ]
+    first_edits = [version for version in later_versions if trashed.issuperset(version.replaces)]
+    if record.id != trash.id and record.id not in trash.heads and record not in first_edits:
         return None
-    editors = [one.author for one in first if one.author != trash.author]
+    editors = [edit.author for edit in first_edits if edit.author != trash.author]
     if editors and trash.author == me:
-        return Event(REVIVED, record.author if record in first and record.author != me else min(editors))
+        return NewsEvent(
+            REVIVED, record.author if record in first_edits and record.author != me else min(editors)
+        )
     if me in editors:
-        return Event(OWN_REVIVED, trash.author)
+        return NewsEvent(OWN_REVIVED, trash.author)
     return None
 
 
@@ -151,6 +162,8 @@ def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequen
     This recognises most edits of a page that came back from the trash, without loading its history.
     """
     heads = held_versions(db, trashed)
-    last = max((number_of(db, one.record) for one in heads), default=0)
+    last_number = max((number_of(db, head.record) for head in heads), default=0)
     parents = held_versions(db, version.replaces[:1])
-    return len(heads) == len(trashed) and any(number_of(db, one.record) > last for one in parents)
+    return len(heads) == len(trashed) and any(
+        number_of(db, parent.record) > last_number for parent in parents
+    )

@@ -18,24 +18,29 @@ from pknd.storage.store.records.version_list import distinct_versions
 class FolderMove(NamedTuple):
     """One move of an item from folder `old` to folder `new`, made by `record`.
 
-    `below` is None if the item moved alone. If a whole folder moved, it is the item's depth below that
+    `depth` is None if the item moved alone. If a whole folder moved, it is the item's depth below that
     folder: 1 for an item in /a/b when /a moved.
     """
 
     record: Record
     old: str
     new: str
-    below: int | None
+    depth: int | None
 
-    def carried(self, folder: str) -> str | None:
+    def new_path_of(self, folder: str) -> str | None:
         """Return the new path of `folder` if it moved together with the item, or else None."""
-        if self.below is None:
+        if self.depth is None:
             return None
         old, new, names = names_in(self.old), names_in(self.new), names_in(folder)
-        left, right = len(old) - self.below, len(new) - self.below
-        if left < 1 or right < 0 or old[left:] != new[right:] or names[:left] != old[:left]:
+        old_depth, new_depth = len(old) - self.depth, len(new) - self.depth
+        if (
+            old_depth < 1
+            or new_depth < 0
+            or old[old_depth:] != new[new_depth:]
+            or names[:old_depth] != old[:old_depth]
+        ):
             return None
-        path = TOP + "/".join((*new[:right], *names[left:]))
+        path = TOP + "/".join((*new[:new_depth], *names[old_depth:]))
         # A folder that was emptied into the top no longer exists.
         return None if path == TOP or path_problem(path) else path
 
@@ -45,27 +50,33 @@ def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> lis
     if not _may_move(db, record):
         return []
     settings: dict[int, tuple[Record, str, int | None]] = {}
-    for one in (held.record for held in distinct_versions(db, state.item) if held.shown):
-        if isinstance(body := one.body, Item) and (one.id == state.item or _may_move(db, one)):
+    for candidate in (version.record for version in distinct_versions(db, state.item) if version.shown):
+        if isinstance(body := candidate.body, Item) and (
+            candidate.id == state.item or _may_move(db, candidate)
+        ):
             # Later versions repeat a setting with its time. The oldest comes last.
-            settings[one.time if body.placed is None else body.placed] = one, body.path or TOP, None
+            settings[candidate.time if body.placed is None else body.placed] = (
+                candidate,
+                body.path or TOP,
+                None,
+            )
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY time, id"
-    for one in (decoded(block) for (block,) in db.execute(query, (state.item, PLACE))):
-        said = read_placement(one)
+    for candidate in (decoded(block) for (block,) in db.execute(query, (state.item, PLACE))):
+        placement = read_placement(candidate)
         # A record that is newer than the item's position did not count.
-        if said.path and one.audience == state.audience and one.time <= state.position.time:
-            settings[one.time] = one, said.path, said.below
+        if placement.path and candidate.audience == state.audience and candidate.time <= state.position.time:
+            settings[candidate.time] = candidate, placement.path, placement.below
     moves = [
-        FolderMove(by, old, new, below)
-        for (_, old, _), (by, new, below) in pairwise(settings[time] for time in sorted(settings))
+        FolderMove(moving_record, old, new, depth)
+        for (_, old, _), (moving_record, new, depth) in pairwise(settings[time] for time in sorted(settings))
         if old != new
     ]
-    return next((moves[at:] for at, one in enumerate(moves) if one.record.id == record.id), [])
+    return next((moves[index:] for index, move in enumerate(moves) if move.record.id == record.id), [])
 
 
 def _may_move(db: sqlite3.Connection, record: Record) -> bool:
     if not isinstance(body := record.body, Item):
         return record.kind == PLACE
     parent = get(db, record.replaces[0]) if record.replaces else None
-    old = parent and parent.record.body
-    return body.path is not None and not (isinstance(old, Item) and old.path == body.path)
+    parent_body = parent and parent.record.body
+    return body.path is not None and not (isinstance(parent_body, Item) and parent_body.path == body.path)

@@ -34,8 +34,8 @@ def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
         (view.me, TRUSTED, after, MAX_NEW_TRUSTERS),
     )
     return tuple(
-        Truster(did_key(AuthorId(author)), view.names.get(AuthorId(author), ""), int(first))
-        for author, first in rows
+        Truster(did_key(AuthorId(author)), view.names.get(AuthorId(author), ""), int(first_time))
+        for author, first_time in rows
     )
 
 
@@ -43,36 +43,36 @@ def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tupl
     """List the people who joined by an invitation later than `after` (ms), the latest first."""
     return tuple(
         Joined(
-            did_key(saved.person),
-            view.petname(saved.person) or saved.name or view.names.get(saved.person, ""),
-            saved.joined,
-            inviter=not saved.own,
+            did_key(invitation.person),
+            view.petname(invitation.person) or invitation.name or view.names.get(invitation.person, ""),
+            invitation.joined,
+            inviter=not invitation.own,
         )
-        for saved in joined_after(db, after)
-        if saved.person is not None
-        and saved.joined is not None
-        and saved.person in view.trusted
-        and saved.circle is None
+        for invitation in joined_after(db, after)
+        if invitation.person is not None
+        and invitation.joined is not None
+        and invitation.person in view.trusted
+        and invitation.circle is None
     )
 
 
 def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[MemberChange, ...]:
     """List who joined or left the user's circles, as learned since the time `after` (ms)."""
-    invited = [
-        Change(one.circle, view.me, True, one.joined)
-        for one in joined_after(db, after)
-        if one.circle and one.joined
+    own_joins = [
+        Change(invitation.circle, view.me, True, invitation.joined)
+        for invitation in joined_after(db, after)
+        if invitation.circle and invitation.joined
     ]
     return tuple(
-        _member_change(view, one)
-        for one in (*invited, *changes_after(db, after))
-        if one.circle not in view.offered and one.person not in view.blocked
+        _describe_member_change(view, change)
+        for change in (*own_joins, *changes_after(db, after))
+        if change.circle not in view.offered and change.person not in view.blocked
     )
 
 
-def own_departure(view: PeopleView, circle: str) -> MemberChange:
+def describe_own_departure(view: PeopleView, circle: str) -> MemberChange:
     """Tell how the user came to be out of a circle."""
-    return _member_change(view, Change(circle, view.me, False, 0))
+    return _describe_member_change(view, Change(circle, view.me, False, 0))
 
 
 def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
@@ -80,29 +80,33 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
 
     Only refusals since the time `after` (ms) are listed.
     """
-    new = [one for one in refusals(db) if one.time > after and one.remover not in view.blocked]
-    known = noted_circles(db, view.me) if new else {}
+    recent = [
+        refusal for refusal in refusals(db) if refusal.time > after and refusal.remover not in view.blocked
+    ]
+    known_circles = noted_circles(db, view.me) if recent else {}
     return tuple(
         RefusedRemoval(
-            audience_label(view, one.circle),
-            did_key(one.remover),
-            name_in_team(view, team, one.remover),
-            tuple(sorted(name_in_team(view, team, person) for person in one.people)),
-            one.time,
+            audience_label(view, refusal.circle),
+            did_key(refusal.remover),
+            name_in_team(view, team, refusal.remover),
+            tuple(sorted(name_in_team(view, team, person) for person in refusal.people)),
+            refusal.time,
         )
-        for one in new
-        if one.circle in known and (team := view.teams.get(one.circle)) and not _counts_now(team, one)
+        for refusal in recent
+        if refusal.circle in known_circles
+        and (team := view.teams.get(refusal.circle))
+        and not _has_taken_effect(team, refusal)
     )
 
 
 def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RoleChange, ...]:
     """List the circles in which an admin's change of the user's role arrived later than `after` (ms)."""
-    found = []
-    for team in (one for one in view.teams.values() if one.id in view.circles):
+    changes = []
+    for team in (team for team in view.teams.values() if team.id in view.circles):
         if (seat := _last_role_change(team.log, view.me)) and (time := arrival_of(db, seat.id)) > after:
             admin = name_in_team(view, team, seat.author)
-            found.append(RoleChange(audience_label(view, team.id), team.role_of(view.me), admin, time))
-    return tuple(found)
+            changes.append(RoleChange(audience_label(view, team.id), team.role_of(view.me), admin, time))
+    return tuple(changes)
 
 
 def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
@@ -115,19 +119,24 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
             seat
             for (_, before), (seat, add) in reversed(list(pairwise(log.all_seats(me))))
             if log.cause(seat.id) is None
-            and (add.admin or add.role or (before.admin and not any(one.admin for _, one in log.seats(me))))
+            and (
+                add.admin
+                or add.role
+                or (before.admin and not any(current_add.admin for _, current_add in log.seats(me)))
+            )
         ),
         None,
     )
 
 
-def _counts_now(team: Team, refusal: Refusal) -> bool:
+def _has_taken_effect(team: Team, refusal: Refusal) -> bool:
     """Tell whether a removal of members, which this machine once refused, has since taken effect.
 
     That happens when a witness, who is a recent member other than the remover, delivers the same removal.
     """
     return all(
-        one not in team.people and refusal.remover in removers_of(team.log, one) for one in refusal.people
+        person not in team.people and refusal.remover in removers_of(team.log, person)
+        for person in refusal.people
     )
 
 
@@ -135,9 +144,9 @@ def _has_suspended_links(team: Team, time: int) -> bool:
     return not team.open_links(time) and any(until > time for until, _ in team.links.values())
 
 
-def _member_change(view: PeopleView, change: Change) -> MemberChange:
+def _describe_member_change(view: PeopleView, change: Change) -> MemberChange:
     person, team = change.person, view.teams.get(change.circle)
-    told = MemberChange(
+    described = MemberChange(
         audience_label(view, change.circle),
         did_key(person),
         *view.name(person),
@@ -146,20 +155,20 @@ def _member_change(view: PeopleView, change: Change) -> MemberChange:
         own=person == view.me,
         trusted=person in view.trusted,
     )
-    if told.claimed and team is not None and team.id not in view.circles and person in team.names:
-        told = replace(told, name=team.names[person], claimed=False)
+    if described.claimed and team is not None and team.id not in view.circles and person in team.names:
+        described = replace(described, name=team.names[person], claimed=False)
     if team is None or change.present:
-        return told
-    if team.follows and (outer := view.teams.get(team.follows)) and person in outer.former:
-        team = outer  # A section's admin has only repeated what happened in the team.
+        return described
+    if team.follows and (parent_team := view.teams.get(team.follows)) and person in parent_team.former:
+        team = parent_team  # A section's admin has only repeated what happened in the team.
     elif team.follows and person in view.former_members(team.follows):
-        return told
-    host = void_host(team.log, person)
-    removers = removers_of(team.log, host or person)
+        return described
+    added_by = void_host(team.log, person)
+    removers = removers_of(team.log, added_by or person)
     return replace(
-        told,
-        asked=not (removers or host) and bool(team.log.removals(person)),
-        removed_by=tuple(sorted(name_in_team(view, team, one) for one in removers)),
-        added_by=name_in_team(view, team, host) if host and removers else None,
+        described,
+        asked=not (removers or added_by) and bool(team.log.removals(person)),
+        removed_by=tuple(sorted(name_in_team(view, team, remover) for remover in removers)),
+        added_by=name_in_team(view, team, added_by) if added_by and removers else None,
         ends_links=not removers and view.me in team.admins and _has_suspended_links(team, change.time),
     )

@@ -19,10 +19,10 @@ from pkn_protocol.records.recognised import kind_of
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query
 from pknd.base.errors import DomainError
-from pknd.finding.search.matching.local import admitted
-from pknd.finding.search.matching.matcher import Matchers
-from pknd.finding.search.matching.query_filters import wanted_by
-from pknd.finding.search.matching.texts import TextOf
+from pknd.finding.search.matching.local import filter_documents
+from pknd.finding.search.matching.matcher import MatcherFactory
+from pknd.finding.search.matching.query_filters import build_filter
+from pknd.finding.search.matching.texts import TextLoader
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.news.arrivals import Came, last_arrival
@@ -33,7 +33,7 @@ from pknd.storage.store.records.states import current_version
 from pknd.storage.store.rows import select_in
 
 
-def read_question(
+def build_saved_watch(
     db: sqlite3.Connection, view: PeopleView, request: WatchRequest, names: Mapping[AuthorId, str], now: int
 ) -> SavedWatch:
     """Resolve the filters of a request, for the arrivals from `now` (ms) on. The result has no name yet.
@@ -41,7 +41,7 @@ def read_question(
     Raises:
         DomainError: the query is invalid, or would match everything.
     """
-    asked = QueryRequest(
+    query_request = QueryRequest(
         request.query,
         request.tags,
         request.author,
@@ -53,9 +53,9 @@ def read_question(
         dated_until=request.dated_until,
     )
     try:
-        words, typed = split_filters(request.query)
-        wanted = wanted_by(db, view, asked, typed, now, names)
-        if words or wanted == Filter(now=now):
+        words, typed_filters = split_filters(request.query)
+        item_filter = build_filter(db, view, query_request, typed_filters, now, names)
+        if words or item_filter == Filter(now=now):
             parse_query(words, ())
     except EmptyQuery as error:
         message = "there are only words to leave out: type at least one to look for" if words else str(error)
@@ -65,17 +65,17 @@ def read_question(
     return SavedWatch(
         "",
         request.query,
-        wanted.tags,
-        wanted.author,
-        wanted.kind,
-        wanted.since,
+        item_filter.tags,
+        item_filter.author,
+        item_filter.kind,
+        item_filter.since,
         now,
         last_arrival(db),
-        audience=wanted.audience,
-        folder=wanted.folder or None,
-        dated_from=wanted.dated_from,
-        dated_until=wanted.dated_until,
-        sections=request.sections and wanted.audience is not None,
+        audience=item_filter.audience,
+        folder=item_filter.folder or None,
+        dated_from=item_filter.dated_from,
+        dated_until=item_filter.dated_until,
+        sections=request.sections and item_filter.audience is not None,
         only_texts=request.only_texts,
     )
 
@@ -88,59 +88,61 @@ class NewItems:
         db: sqlite3.Connection,
         arrivals: Iterable[Came],
         view: PeopleView,
-        matchers: Matchers,
-        text_of: TextOf,
+        matchers: MatcherFactory,
+        text_of: TextLoader,
     ) -> None:
         self._db, self._view = db, view
         self._items: dict[int, _NewItem] = {}
-        for came in arrivals:
-            if came.kind not in ITEM_KINDS or not (came.head and came.shown) or came.is_join:
+        for arrival in arrivals:
+            if arrival.kind not in ITEM_KINDS or not (arrival.head and arrival.shown) or arrival.is_join:
                 continue
-            earlier, held = awaited_text(db, came.rowid), get_row(db, came.rowid)
-            if held and (earlier or not came.is_text):
+            awaited, stored = awaited_text(db, arrival.rowid), get_row(db, arrival.rowid)
+            if stored and (awaited or not arrival.is_text):
                 # A join stands in the index for the versions that it has merged.
-                indexed = held if held.head else current_version(db, came.item) or held
-                self._items.setdefault(came.rowid, _NewItem(came, indexed, earlier))
-        self._docs = {item.indexed.rowid for item in self._items.values()}
-        self._matcher = matchers.within(db, subset_of(db, self._docs), text_of)
-        self._matched: dict[int, list[int]] = defaultdict(list)
+                indexed = stored if stored.head else current_version(db, arrival.item) or stored
+                self._items.setdefault(arrival.rowid, _NewItem(arrival, indexed, awaited))
+        self._doc_rowids = {item.indexed_version.rowid for item in self._items.values()}
+        self._matcher = matchers.for_subset(db, subset_of(db, self._doc_rowids), text_of)
+        self._matched_watches: dict[int, list[int]] = defaultdict(list)
 
-    def matches(self, watch: SavedWatch, now: int) -> Iterator[tuple[Came, bool]]:
+    def find_matches(self, watch: SavedWatch, now: int) -> Iterator[tuple[Came, bool]]:
         """Yield the arrivals that newly match a question, and whether its phrases are confirmed."""
-        found = self._search(watch, now) if self._docs else {}
+        hits = self._search(watch, now) if self._doc_rowids else {}
         # The match of a saved question is shown when its time has come.
-        latest = max((item.came.time for item in self._items.values()), default=now)
-        if watch.number and latest > now + MAX_AHEAD_MS:
-            found |= self._search(watch, latest)
-        for came, indexed, earlier in self._items.values():
+        latest_time = max((item.arrival.time for item in self._items.values()), default=now)
+        if watch.number and latest_time > now + MAX_AHEAD_MS:
+            hits |= self._search(watch, latest_time)
+        for arrival, indexed, awaited in self._items.values():
             if (
-                indexed.rowid in found
-                and (earlier if earlier and came.is_text else came).seq > watch.after
-                and watch.author in (None, came.author)
-                and (came.kind in TEXT_KINDS or not watch.only_texts)
+                indexed.rowid in hits
+                and (awaited if awaited and arrival.is_text else arrival).seq > watch.after
+                and watch.author in (None, arrival.author)
+                and (arrival.kind in TEXT_KINDS or not watch.only_texts)
             ):
-                self._matched[came.rowid].append(watch.number)
-                if not (watch.number and earlier and watch.number in earlier.watches):
-                    yield came, found[indexed.rowid]
+                self._matched_watches[arrival.rowid].append(watch.number)
+                if not (watch.number and awaited and watch.number in awaited.watches):
+                    yield arrival, hits[indexed.rowid]
 
-    def awaited(self) -> Iterator[tuple[int, Awaited, bool]]:
+    def awaited_texts(self) -> Iterator[tuple[int, Awaited, bool]]:
         """Yield the arguments of `note_matches` for the items whose words were or are incomplete."""
-        whole = {
+        complete_docs = {
             doc
-            for (doc,) in select_in(self._db, "SELECT doc FROM whole_document WHERE doc IN", [*self._docs])
-        }
-        for came, indexed, earlier in self._items.values():
-            # Recognised words come in parts, and at any time.
-            is_final = (indexed.rowid in whole or not body_of(indexed.record).payload) and not kind_of(
-                indexed.record
+            for (doc,) in select_in(
+                self._db, "SELECT doc FROM whole_document WHERE doc IN", [*self._doc_rowids]
             )
-            if earlier or not is_final:
-                first = earlier if earlier and came.is_text else came
-                yield came.seq, Awaited(first.seq, self._matched[came.rowid]), is_final
+        }
+        for arrival, indexed, awaited in self._items.values():
+            # Recognised words come in parts, and at any time.
+            is_final = (
+                indexed.rowid in complete_docs or not body_of(indexed.record).payload
+            ) and not kind_of(indexed.record)
+            if awaited or not is_final:
+                first_arrival = awaited if awaited and arrival.is_text else arrival
+                yield arrival.seq, Awaited(first_arrival.seq, self._matched_watches[arrival.rowid]), is_final
 
     def _search(self, watch: SavedWatch, now: int) -> dict[int, bool]:
         sections = self._view.sections_of(watch.audience) if watch.audience and watch.sections else ()
-        wanted = Filter(
+        item_filter = Filter(
             watch.tags,
             None,
             watch.kind,
@@ -153,14 +155,14 @@ class NewItems:
             dated_until=watch.dated_until,
         )
         if not (words := split_filters(watch.query)[0]):
-            return dict.fromkeys(admitted(self._db, self._docs, wanted), True)
-        limit = len(self._docs) + 1
-        parsed_query = self._matcher.interpret(words, wanted, limit, as_typed=True)
-        hits = self._matcher.match(parsed_query, wanted, limit, rescore=False).hits
-        return {hit.held.rowid: hit.confirmed for hit in hits}
+            return dict.fromkeys(filter_documents(self._db, self._doc_rowids, item_filter), True)
+        limit = len(self._doc_rowids) + 1
+        parsed_query = self._matcher.parse_query(words, item_filter, limit, as_typed=True)
+        hits = self._matcher.match(parsed_query, item_filter, limit, rescore=False).hits
+        return {hit.stored.rowid: hit.confirmed for hit in hits}
 
 
 class _NewItem(NamedTuple):
-    came: Came
-    indexed: StoredRecord
-    earlier: Awaited | None
+    arrival: Came
+    indexed_version: StoredRecord
+    awaited: Awaited | None

@@ -13,7 +13,7 @@ from pkn_protocol.records.quotes import THREAD_MARKS
 from pkn_protocol.records.referrals import CLOSED
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
-from pknd.finding.news.addressed import ends_solution
+from pknd.finding.news.addressed import ends_solved_mark
 from pknd.library.remarks.views import comments_of, shares_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
@@ -22,51 +22,54 @@ from pknd.storage.store.records.version_list import VersionIds
 
 
 @value_class
-class ToldRemark:
+class RemarkDetails:
     """Details of a comment, rating or share, to be shown in one line of the user's news."""
 
     kind: str = ""
     comment: Comment | None = None
     shared: ShareBy | None = None
-    value: int | None = None
+    rating: int | None = None
 
 
-NO_REMARK = ToldRemark()
+NO_REMARK = RemarkDetails()
 
 
-def told_remark(
-    db: sqlite3.Connection, held: StoredRecord, about: Sequence[StoredRecord], view: PeopleView
-) -> ToldRemark:
-    """Describe a comment, rating or share for the news. `about` lists its item's versions, newest first."""
-    match held.record.body:
-        case model.Comment(answered, mark=mark):
-            [comment] = comments_of(db, [held], view, versions=VersionIds(db, held.record.item_id))
-            kind = "answer" if about[0].record.kind == "question" else "comment"
+def describe_remark(
+    db: sqlite3.Connection, remark: StoredRecord, versions: Sequence[StoredRecord], view: PeopleView
+) -> RemarkDetails:
+    """Describe a comment, rating or share for the news.
+
+    `versions` lists its item's versions, newest first.
+    """
+    match remark.record.body:
+        case model.Comment(parent_id, mark=mark):
+            [comment] = comments_of(db, [remark], view, versions=VersionIds(db, remark.record.item_id))
+            kind = "answer" if versions[0].record.kind == "question" else "comment"
             if comment.reply_to is not None:
-                other = get(db, answered)
-                kind = "reply" if other is not None and other.record.author == view.me else "comment"
+                parent = get(db, parent_id)
+                kind = "reply" if parent is not None and parent.record.author == view.me else "comment"
             if comment.suggestion is not None:
                 kind = "edit" if comment.suggestion.is_edit else "suggestion"
             elif mark in (STILL_TRUE, OUT_OF_DATE) or (
-                mark in (SOLVED, ACCEPTED, DECLINED) and held.record.author == about[-1].record.author
+                mark in (SOLVED, ACCEPTED, DECLINED) and remark.record.author == versions[-1].record.author
             ):
                 kind = mark
             if mark in THREAD_MARKS and comment.reply_to is not None and comment.suggestion is None:
                 kind = mark
             if comment.mark == CLOSED:
                 kind = CLOSED
-            elif ends_solution(db, held, view.me):
+            elif ends_solved_mark(db, remark, view.me):
                 kind = "unsolved"
-            return ToldRemark(kind, comment)
+            return RemarkDetails(kind, comment)
         case model.Rating(_, value):
-            return ToldRemark("rating", _in_words(held, f"{value} of 5", view), value=value)
+            return RemarkDetails("rating", _as_comment(remark, f"{value} of 5", view), rating=value)
         case model.Share(_, note):
-            [shared] = shares_of([held], view)
-            return ToldRemark("share", _in_words(held, note, view), shared)
-    raise TypeError(f"a {held.record.kind} is no news")
+            [shared] = shares_of([remark], view)
+            return RemarkDetails("share", _as_comment(remark, note, view), shared)
+    raise TypeError(f"a {remark.record.kind} is no news")
 
 
-def _in_words(held: StoredRecord, text: str, view: PeopleView) -> Comment:
+def _as_comment(remark: StoredRecord, text: str, view: PeopleView) -> Comment:
     """Present a rating or share as a comment that says `text`, for clients that understand only comments."""
-    record = held.record
+    record = remark.record
     return Comment(cid_text(record.id), *named(view, record.author), record.time, text)

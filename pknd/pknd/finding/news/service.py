@@ -35,14 +35,14 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.finding.news.addressed import mentions
-from pknd.finding.news.events import as_it_is_now
-from pknd.finding.news.gatherer import Gatherer, Watcher
-from pknd.finding.news.mention_lines import line_in, line_in_page
+from pknd.finding.news.addressed import mentions_user
+from pknd.finding.news.collector import NewsCollector, Watcher
+from pknd.finding.news.events import correct_event
+from pknd.finding.news.mention_lines import find_mention_line, mention_line_in_page
 from pknd.finding.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
-from pknd.finding.news.questions import read_question
-from pknd.finding.news.remarks import NO_REMARK, told_remark
-from pknd.finding.news.unread_list import UnreadList
+from pknd.finding.news.questions import build_saved_watch
+from pknd.finding.news.remarks import NO_REMARK, describe_remark
+from pknd.finding.news.unread_list import UnreadNewsCache
 from pknd.finding.news.watching import list_watched
 from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.reading.summaries import Holders, summary_of
@@ -74,10 +74,10 @@ from pknd.storage.store.settings import ENTRIES_COUNTED
 
 LineReader = Callable[[sqlite3.Connection, Unseen], NewsLine]
 
-_PATIENCE_SECONDS = 2.0
+_CATCH_UP_TIMEOUT_SECONDS = 2.0
 """Longest time that a request for news waits for newly stored records to be checked."""
 _SHORT_COMMENT_CHARS = 120
-_GATHER_SECONDS = 0.5
+_DEBOUNCE_SECONDS = 0.5
 """Delay for reporting a burst of records as one update. A first sync with a peer arrives in batches."""
 
 
@@ -86,20 +86,22 @@ class NewsFeed:
         self,
         env: Environment,
         people: CurrentView,
-        gatherer: Gatherer,
+        collector: NewsCollector,
         holders: Callable[[], Holders],
-        to_read: Callable[[], Awaitable[ToRead]] | None = None,
-        passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None] = lambda _db, _held: None,
+        load_read_requests: Callable[[], Awaitable[ToRead]] | None = None,
+        describe_passing: Callable[
+            [sqlite3.Connection, StoredRecord], Passing | None
+        ] = lambda _db, _question: None,
         result_names: Callable[[], Mapping[AuthorId, str]] = dict,
     ) -> None:
-        self._passing = passing
-        self._to_read = to_read
+        self._describe_passing = describe_passing
+        self._load_read_requests = load_read_requests
         self._env = env
-        self._gatherer = gatherer
+        self._collector = collector
         self._people = people
         self._holders = holders
-        self._names = result_names
-        self._unread = UnreadList()
+        self._result_names = result_names
+        self._unread_cache = UnreadNewsCache()
 
     async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
         """List the unread news, without marking them as read. With `seen`, list the read news instead.
@@ -107,57 +109,60 @@ class NewsFeed:
         With `bundled`, many similar entries share one line.
         """
         if seen:
-            return await self._history(limit, bundled, circle)
-        await self.caught_up()
-        return replace(await self._told(limit, bundled, circle, after=0), to_read=await self.to_read(circle))
+            return await self._load_history(limit, bundled, circle)
+        await self.wait_until_caught_up()
+        return replace(
+            await self._load_unread(limit, bundled, circle, after=0),
+            to_read=await self.list_read_requests(circle),
+        )
 
-    async def caught_up(self) -> None:
-        await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
+    async def wait_until_caught_up(self) -> None:
+        await self._collector.wait_until_caught_up(seconds=_CATCH_UP_TIMEOUT_SECONDS)
 
     def summary_reader(self) -> Callable[[sqlite3.Connection, StoredRecord], ItemSummary]:
         return partial(summary_of, view=self._people.view, holders=self._holders())
 
-    async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
+    async def list_read_requests(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
         """List the items that the user is asked to read and sign. Each stays in the inbox until signed."""
-        found = () if self._to_read is None else (await self._to_read()).requests
-        name = None if circle is None else name_in(self._audience(circle) or "") or ""
-        return tuple(one for one in found if name in (None, one.circle))
+        requests = () if self._load_read_requests is None else (await self._load_read_requests()).requests
+        name = None if circle is None else name_in(self._find_audience(circle) or "") or ""
+        return tuple(request for request in requests if name in (None, request.circle))
 
-    async def personal(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
+    async def list_inbox(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> list[NewsLine]:
-            unread = self._unread.read(db, self._env.now())
-            told, _ = unread.told(limit=None, bundled=bundled, personal=True)
+            unread = self._unread_cache.read(db, self._env.now())
+            page, _ = unread.arrange_lines(limit=None, bundled=bundled, personal=True)
             return [
-                self._line(db, unread.by_seq[one.newest.seq], one.count, view, holders)
-                for one in told.lines[skip : skip + limit]
+                self._describe_entry(db, unread.by_seq[line.newest.seq], line.count, view, holders)
+                for line in page.lines[skip : skip + limit]
             ]
 
         return await self._env.store.read(work)
 
     def inbox_entries(self, db: sqlite3.Connection) -> list[Unseen]:
         """List the same entries singly, without the cost of describing them."""
-        unread = self._unread.read(db, self._env.now())
-        told, _ = unread.told(limit=None, bundled=False, personal=True)
-        return [unread.by_seq[line.newest.seq] for line in told.lines]
+        unread = self._unread_cache.read(db, self._env.now())
+        page, _ = unread.arrange_lines(limit=None, bundled=False, personal=True)
+        return [unread.by_seq[line.newest.seq] for line in page.lines]
 
     def line_reader(self) -> LineReader:
         """Make a function that describes an entry within a read of the store."""
         view, holders, files = self._people.view, self._holders(), self._env.store.files
-        return lambda db, entry: _line(db, files, entry, 1, view, holders)
+        return lambda db, entry: _build_line(db, files, entry, 1, view, holders)
 
-    async def unread(self, *, bundled: bool = True) -> int:
+    async def count_unread(self, *, bundled: bool = True) -> int:
         """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one."""
 
         def work(db: sqlite3.Connection) -> int:
-            sizes = self._unread.read(db, self._env.now()).sizes
+            sizes = self._unread_cache.read(db, self._env.now()).group_sizes
             return count_lines(sizes) if bundled else sizes.total()
 
         return await self._env.store.read(work)
 
-    async def opened(self, item: str) -> bool:
+    async def mark_item_seen(self, item: str) -> bool:
         """Mark the news about an item as seen; return whether there were any."""
         cid, now = parse_cid(item), self._env.now()
         if not await self._env.store.read(lambda db: has_news(db, cid, now=now)):
@@ -175,66 +180,72 @@ class NewsFeed:
     ) -> AsyncGenerator[News, None]:
         """Yield the current news, even if empty, and then an update whenever there is more."""
         # It is also news that somebody joined by an invitation, or joined or left a circle.
-        something = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE, Topic.REMARKS, Topic.STATES)
+        wakeup = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE, Topic.REMARKS, Topic.STATES)
         news = await self.news(limit=limit, bundled=bundled, circle=circle)
         yield news
         after = news.upto
-        people_after = _latest(news, 0)
-        asked = {(one.id, one.reminded) for one in news.to_read}
+        people_after = _latest_people_time(news, 0)
+        reported_requests = {(request.id, request.reminded) for request in news.to_read}
         while True:
             if not news.left:
-                await something.wait(gather=_GATHER_SECONDS)
-            news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
-            new = [one for one in await self.to_read(circle) if (one.id, one.reminded) not in asked]
-            asked.update((one.id, one.reminded) for one in new)
-            news = replace(news, to_read=tuple(new))
-            if news.lines or news.has_people or new:
+                await wakeup.wait(gather=_DEBOUNCE_SECONDS)
+            news = await self._load_unread(limit, bundled, circle, after=after, people_after=people_after)
+            new_requests = [
+                request
+                for request in await self.list_read_requests(circle)
+                if (request.id, request.reminded) not in reported_requests
+            ]
+            reported_requests.update((request.id, request.reminded) for request in new_requests)
+            news = replace(news, to_read=tuple(new_requests))
+            if news.lines or news.has_people or new_requests:
                 after = news.upto if news.lines else after
-                people_after = _latest(news, people_after)
+                people_after = _latest_people_time(news, people_after)
                 yield news
 
-    async def seen(self, upto: int, circle: str | None = None, entries: Sequence[str] | None = None) -> Seen:
+    async def mark_seen(
+        self, upto: int, circle: str | None = None, entries: Sequence[str] | None = None
+    ) -> Seen:
         """Mark the news as read, through entry number `upto`. With `circle`, mark only that circle's news."""
-        now, audience = self._env.now(), self._audience(circle)
+        now, audience = self._env.now(), self._find_audience(circle)
         try:
-            shown = None if entries is None else list(map(parse_cid, entries))
+            entry_ids = None if entries is None else list(map(parse_cid, entries))
         except BadId as error:
             raise DomainError(ErrorCode.BAD_REQUEST, "an entry is not named by its id") from error
 
         def work(db: sqlite3.Connection) -> Seen:
-            mark_seen(db, upto=upto, now=now, audience=audience, entries=shown)
+            mark_seen(db, upto=upto, now=now, audience=audience, entries=entry_ids)
             return Seen(count_unseen(db, now=now), now)
 
         return await self._env.store.write(work)
 
-    async def watches(self, *, with_pages: bool = True) -> Watches:
+    async def list_watches(self, *, with_pages: bool = True) -> Watches:
         """List the saved questions, and the watched pages and folders."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Watches:
-            new = Counter(self._unread.read(db, self._env.now()).watches)
+            unread_counts = Counter(self._unread_cache.read(db, self._env.now()).watch_names)
             return Watches(
-                tuple(_watch(one, view, new[one.name]) for one in saved_watches(db)),
+                tuple(_describe_watch(watch, view, unread_counts[watch.name]) for watch in saved_watches(db)),
                 watched=list_watched(db, view, self._env.now()) if with_pages else (),
             )
 
         return await self._env.store.read(work)
 
-    async def save(self, name: str, request: WatchRequest) -> Watch:
+    async def save_question(self, name: str, request: WatchRequest) -> Watch:
         """Save a question, and match it against every item that arrives from now on.
 
         Raises:
             DomainError: the query is invalid, the name is taken or invalid, or too many questions are saved.
         """
-        view, now, clean = self._people.view, self._env.now(), _checked_name(name)
+        view, now, clean_name = self._people.view, self._env.now(), _validate_name(name)
 
         def work(db: sqlite3.Connection) -> Watch:
-            question = read_question(db, view, request, self._names(), now)
-            if find_watch(db, clean) is not None:
+            question = build_saved_watch(db, view, request, self._result_names(), now)
+            if find_watch(db, clean_name) is not None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    f"there is already a saved question {clean!r}",
-                    Notice("choose another name", NextStep(Step.REMOVE_WATCH, {"name": clean})),
+                    f"there is already a saved question {clean_name!r}",
+                    Notice("choose another name", NextStep(Step.REMOVE_WATCH, {"name": clean_name})),
                 )
             if len(saved_watches(db)) >= MAX_WATCHES:
                 raise DomainError(
@@ -242,15 +253,15 @@ class NewsFeed:
                     f"you already have {MAX_WATCHES} saved questions, the maximum",
                     Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
                 )
-            save_watch(db, replace(question, name=clean))
-            saved = find_watch(db, clean)
+            save_watch(db, replace(question, name=clean_name))
+            saved = find_watch(db, clean_name)
             if saved is None:
                 raise RuntimeError("a question was saved and is not there")
-            return _watch(saved, view, 0)
+            return _describe_watch(saved, view, 0)
 
         return await self._env.store.write(work)
 
-    async def remove(self, name: str) -> Watch:
+    async def remove_question(self, name: str) -> Watch:
         """Remove a saved question.
 
         Raises:
@@ -259,20 +270,20 @@ class NewsFeed:
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> Watch:
-            found = find_watch(db, _one_line(name))
-            if found is None:
+            watch = find_watch(db, _collapse_whitespace(name))
+            if watch is None:
                 raise DomainError(
                     ErrorCode.NO_SUCH_WATCH,
                     f"there is no saved question {name!r}",
                     NextStep(Step.LIST_WATCHES),
                 )
-            new = sum(found.name in one.piece.watches for one in unseen(db, now=now))
-            remove_watch(db, found.name)
-            return _watch(found, view, new)
+            unread_count = sum(watch.name in entry.piece.watches for entry in unseen(db, now=now))
+            remove_watch(db, watch.name)
+            return _describe_watch(watch, view, unread_count)
 
         return await self._env.store.write(work)
 
-    async def watch(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
+    async def stream_matches(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
         """Stream the new matches for a question.
 
         Yield None once the watch is active, then each match. An int counts matches dropped for slow reading.
@@ -282,71 +293,81 @@ class NewsFeed:
         """
         view, now = self._people.view, self._env.now()
         watcher = Watcher(
-            await self._env.store.read(lambda db: read_question(db, view, request, self._names(), now))
+            await self._env.store.read(
+                lambda db: build_saved_watch(db, view, request, self._result_names(), now)
+            )
         )
-        await self._gatherer.add_watcher(watcher)
+        await self._collector.add_watcher(watcher)
         try:
             yield None
             while True:
                 yield await watcher.queue.get()
-                if watcher.missed and watcher.queue.empty():
-                    missed, watcher.missed = watcher.missed, 0
+                if watcher.missed_count and watcher.queue.empty():
+                    missed, watcher.missed_count = watcher.missed_count, 0
                     yield missed
         finally:
-            self._gatherer.remove_watcher(watcher)
+            self._collector.remove_watcher(watcher)
 
-    def _line(
+    def _describe_entry(
         self, db: sqlite3.Connection, entry: Unseen, count: int, view: PeopleView, holders: Holders
     ) -> NewsLine:
         """Describe an unread entry, and for a question also who may answer it."""
-        line = _line(db, self._env.store.files, entry, count, view, holders)
-        held = get_row(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
-        return line if held is None else replace(line, passing=self._passing(db, held))
+        line = _build_line(db, self._env.store.files, entry, count, view, holders)
+        question = get_row(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
+        return line if question is None else replace(line, passing=self._describe_passing(db, question))
 
-    def _audience(self, circle: str | None) -> str | None:
+    def _find_audience(self, circle: str | None) -> str | None:
         return None if circle is None else find_audience(self._people.view, circle)
 
-    async def _history(self, limit: int, bundled: bool, circle: str | None) -> News:
+    async def _load_history(self, limit: int, bundled: bool, circle: str | None) -> News:
         view, holders, now = self._people.view, self._holders(), self._env.now()
 
         def work(db: sqlite3.Connection) -> News:
-            found = seen_news(db, now=now, audience=self._audience(circle))
-            looks = groupby(found, key=lambda one: one.seen)
-            every = [line for _, together in looks for line in _grouped(list(together), bundled)]
+            entries = seen_news(db, now=now, audience=self._find_audience(circle))
+            by_read_time = groupby(entries, key=lambda entry: entry.seen)
+            all_lines = [
+                line
+                for _, read_together in by_read_time
+                for line in _group_into_lines(list(read_together), bundled)
+            ]
             lines = tuple(
-                _line(db, self._env.store.files, one, count, view, holders) for one, count in every[:limit]
+                _build_line(db, self._env.store.files, entry, count, view, holders)
+                for entry, count in all_lines[:limit]
             )
-            return News(lines, len(found), len(every) - len(lines), 0, last_look(db))
+            return News(lines, len(entries), len(all_lines) - len(lines), 0, last_look(db))
 
         return await self._env.store.read(work)
 
-    async def _told(
+    async def _load_unread(
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
     ) -> News:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> News:
-            unread = self._unread.read(db, self._env.now())
-            told, total = unread.told(
+            unread = self._unread_cache.read(db, self._env.now())
+            page, total = unread.arrange_lines(
                 limit=limit,
                 bundled=bundled,
-                audience=self._audience(circle),
+                audience=self._find_audience(circle),
                 after=after,
                 counted=ENTRIES_COUNTED.get(db) or 0,
             )
-            lines = [self._line(db, unread.by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
-            looked = last_look(db)
+            lines = [
+                self._describe_entry(db, unread.by_seq[line.newest.seq], line.count, view, holders)
+                for line in page.lines
+            ]
+            last_read_at = last_look(db)
             if circle is not None:
-                return News(tuple(lines), total, told.left, told.upto, looked)
-            since = max(looked or 0, people_after)
+                return News(tuple(lines), total, page.left, page.upto, last_read_at)
+            since = max(last_read_at or 0, people_after)
             trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
             members, refused = member_changes(db, view, after=since), refused_removals(db, view, after=since)
             return News(
                 tuple(lines),
                 total,
-                told.left,
-                told.upto,
-                looked,
+                page.left,
+                page.upto,
+                last_read_at,
                 trusting,
                 joined,
                 members,
@@ -357,109 +378,119 @@ class NewsFeed:
         return await self._env.store.read(work)
 
 
-def _grouped(found: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
+def _group_into_lines(entries: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
     """Group news entries into display lines. Return each line's newest entry and its number of entries.
 
     With `bundled`, many similar entries share a line, such as a bulk import by one person.
     """
-    by_seq, above = {one.piece.seq: one for one in found}, BUNDLE_ABOVE if bundled else None
-    told = lines_of([one.piece for one in found], limit=len(found), bundle_above=above)
-    return [(by_seq[line.newest.seq], line.count) for line in told.lines]
+    by_seq, bundle_above = {entry.piece.seq: entry for entry in entries}, BUNDLE_ABOVE if bundled else None
+    page = lines_of([entry.piece for entry in entries], limit=len(entries), bundle_above=bundle_above)
+    return [(by_seq[line.newest.seq], line.count) for line in page.lines]
 
 
-def _released_reason(piece: NewsPiece) -> NewsReason:
+def _compatible_reason(piece: NewsPiece) -> NewsReason:
     """Map the reason for a news entry to the closest one that clients of earlier releases accept."""
     if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
         return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
     return NewsReason(piece.reason.value)
 
 
-def _latest(news: News, before: int) -> int:
-    """Return the time of the latest news about people, such as a new member. `before` is the default."""
-    times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
-    times += [*(one.time for one in news.members), *(one.time for one in news.refused)]
-    times += [one.time for one in news.roles]
-    return max(times, default=before)
+def _latest_people_time(news: News, default: int) -> int:
+    """Return the time of the latest news about people, such as a new member. `default` is the default."""
+    times = [*(truster.time for truster in news.trusting), *(friend.time for friend in news.joined)]
+    times += [*(change.time for change in news.members), *(removal.time for removal in news.refused)]
+    times += [change.time for change in news.roles]
+    return max(times, default=default)
 
 
-def _line(
-    db: sqlite3.Connection, files: BlockFiles, one: Unseen, count: int, view: PeopleView, holders: Holders
+def _build_line(
+    db: sqlite3.Connection, files: BlockFiles, entry: Unseen, count: int, view: PeopleView, holders: Holders
 ) -> NewsLine:
-    held = get_row(db, one.rowid)
-    if held is None:
+    stored = get_row(db, entry.rowid)
+    if stored is None:
         raise LookupError("news of a record that is not here")
-    about, state = distinct_versions(db, held.record.item_id), state_of(db, held.record.item_id)
-    heads = [version for version in about if version.head and version.shown]
-    event, time = one.piece.event, held.record.time
-    reason, is_mention = _released_reason(one.piece), one.piece.reason is Reason.MENTION
-    if one.since == 0:
+    versions, state = distinct_versions(db, stored.record.item_id), state_of(db, stored.record.item_id)
+    heads = [version for version in versions if version.head and version.shown]
+    event, time = entry.piece.event, stored.record.time
+    reason, is_mention = _compatible_reason(entry.piece), entry.piece.reason is Reason.MENTION
+    if entry.since == 0:
         reason = NewsReason.PUBLISHED
     remark = NO_REMARK
     mention_line = ""
-    if one.piece.remark:
-        remark = told_remark(db, said := current_remark(db, held), about, view)
+    if entry.piece.remark:
+        remark = describe_remark(db, latest_remark := current_remark(db, stored), versions, view)
         # A short comment is shown whole.
         if is_mention and remark.comment and len(remark.comment.text) > _SHORT_COMMENT_CHARS:
-            mention_line = line_in(view, said, remark.comment.text)
-        held = current_version(db, state.item) or heads[0]
+            mention_line = find_mention_line(view, latest_remark, remark.comment.text)
+        stored = current_version(db, state.item) or heads[0]
     elif event:
-        event, item = as_it_is_now(db, event, state)
-        held = held if event == LATE else current_version(db, item) or held
+        event, item = correct_event(db, event, state)
+        stored = stored if event == LATE else current_version(db, item) or stored
     elif is_mention:
         # Versions arrive in any order, and the later ones only repeat the mention.
-        writer = next((v for v in reversed(about) if v.shown and mentions(v, view.me)), held)
-        held = next((v for v in heads if v.record.author == writer.record.author), writer)
-        mention_line = line_in_page(db, files, view, [v for v in heads if mentions(v, view.me)])
+        first_mention = next(
+            (version for version in reversed(versions) if version.shown and mentions_user(version, view.me)),
+            stored,
+        )
+        stored = next(
+            (version for version in heads if version.record.author == first_mention.record.author),
+            first_mention,
+        )
+        mention_line = mention_line_in_page(
+            db, files, view, [version for version in heads if mentions_user(version, view.me)]
+        )
     line = NewsLine(
         reason,
-        summary := summary_of(db, held, view, holders),
+        summary := summary_of(db, stored, view, holders),
         count,
-        one.piece.changed,
-        one.piece.watches if count == 1 or one.piece.reason is not Reason.MATCH else one.piece.watches[:1],
+        entry.piece.changed,
+        entry.piece.watches
+        if count == 1 or entry.piece.reason is not Reason.MATCH
+        else entry.piece.watches[:1],
         remark.comment if reason is NewsReason.COMMENT else None,
         remark.shared,
         remark.kind,
-        remark.value,
-        _wordings(db, files, state),
-        summary.feed if one.piece.reason is Reason.FEED else None,
+        remark.rating,
+        _count_wordings(db, files, state),
+        summary.feed if entry.piece.reason is Reason.FEED else None,
         mention=is_mention,
-        personal=one.piece.reason in PERSONAL,
-        seen=one.seen,
-        watched=one.is_watched,
-        since=_since(db, held, one.since),
+        personal=entry.piece.reason in PERSONAL,
+        seen=entry.seen,
+        watched=entry.is_watched,
+        since=_diff_base_number(db, stored, entry.since),
         mention_line=mention_line,
         new_folder=reason is NewsReason.PUBLISHED
-        and not (event or one.piece.changed)
+        and not (event or entry.piece.changed)
         and is_blank_front(db, state.item),
     )
     if event:
-        who = one.piece.author
-        by = Contributor(did_key(who), *view.name(who), own=who == view.me)
-        return replace(line, event=event, by=by, event_time=time)
+        actor = entry.piece.author
+        contributor = Contributor(did_key(actor), *view.name(actor), own=actor == view.me)
+        return replace(line, event=event, by=contributor, event_time=time)
     return replace(line, plain_quote=plain_markdown(line.quote).strip())
 
 
-def _since(db: sqlite3.Connection, held: StoredRecord, number: int | None) -> int | None:
+def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int | None) -> int | None:
     """Return the version number for a news entry's diff: `number`, capped at the last version but one.
 
     Return None if there is no diff to show, as for binary files and very long texts.
     """
-    if not number or not isinstance(item := held.record.body, Item):
+    if not number or not isinstance(item := version.record.body, Item):
         return None
     if item.payload is not None and (not is_text(item.payload) or item.payload.size > SHOWN_TEXT_BYTES):
         return None
     # An erasure of versions lowers the numbers.
-    return min(number, count_versions(db, held.record.item_id) - 1) or None
+    return min(number, count_versions(db, version.record.item_id) - 1) or None
 
 
-def _wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
+def _count_wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
     """Count the conflicting versions that a reader must choose between, except those not yet received."""
     wording = state.wording
     text = read_wording(db, files, wording) if len(wording.merged) > 1 else None
     return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.beside)
 
 
-def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:
+def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> Watch:
     return Watch(
         name=saved.name,
         query=saved.query,
@@ -469,7 +500,7 @@ def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:
         kind=saved.kind,
         since=saved.since,
         made=saved.made,
-        new=new,
+        new=unread_count,
         circle=saved.audience and audience_label(view, saved.audience),
         folder=saved.folder,
         dated_from=saved.dated_from,
@@ -478,12 +509,12 @@ def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:
     )
 
 
-def _one_line(name: str) -> str:
+def _collapse_whitespace(name: str) -> str:
     return " ".join(name.split())
 
 
-def _checked_name(name: str) -> str:
-    clean = _one_line(name)
+def _validate_name(name: str) -> str:
+    clean = _collapse_whitespace(name)
     if not clean or not clean.isprintable() or len(clean) > WATCH_NAME_CHARS or clean.startswith("-"):
         raise DomainError(
             ErrorCode.BAD_REQUEST,

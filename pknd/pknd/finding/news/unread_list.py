@@ -14,41 +14,41 @@ from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
 
 _MAX_CHANGED_ITEMS = 200
 """With more changed items, one read of all news is faster."""
-_ARRANGEMENTS = 16
+_MAX_CACHED_ARRANGEMENTS = 16
 
 
 class UnreadNews:
-    """Snapshot of the unread news. It is valid from `since` until just before `until` (ms).
+    """Snapshot of the unread news. It is valid from `valid_from` until just before `valid_until` (ms).
 
-    `change` is the database's change counter when the snapshot was taken. `sizes` counts the inbox entries in
-    each group of similar entries.
+    `change_counter` is the database's change counter when the snapshot was taken. `group_sizes` counts the
+    inbox entries in each group of similar entries.
     """
 
     def __init__(
         self,
         by_item: Mapping[Cid | None, Sequence[Unseen]],
-        sizes: Counter[Group],
-        change: int,
-        since: int,
-        until: float,
+        group_sizes: Counter[Group],
+        change_counter: int,
+        valid_from: int,
+        valid_until: float,
     ) -> None:
         self.by_item = by_item
-        self.sizes = sizes
-        self.change = change
-        self.since = since
-        self.until = until
-        self.told = lru_cache(_ARRANGEMENTS)(self._told)
+        self.group_sizes = group_sizes
+        self.change_counter = change_counter
+        self.valid_from = valid_from
+        self.valid_until = valid_until
+        self.arrange_lines = lru_cache(_MAX_CACHED_ARRANGEMENTS)(self._arrange_lines)
 
     @cached_property
     def by_seq(self) -> dict[int, Unseen]:
-        return {one.piece.seq: one for some in self.by_item.values() for one in some}
+        return {entry.piece.seq: entry for entries in self.by_item.values() for entry in entries}
 
     @cached_property
-    def watches(self) -> list[str]:
+    def watch_names(self) -> list[str]:
         """The name of the saved question for each unread match. A name repeats once per match."""
-        return [name for one in self.by_seq.values() for name in one.piece.watches]
+        return [name for entry in self.by_seq.values() for name in entry.piece.watches]
 
-    def _told(
+    def _arrange_lines(
         self,
         *,
         limit: int | None,
@@ -64,44 +64,54 @@ class UnreadNews:
         Bundled news leave out the entries of feeds through `counted`.
         """
         pieces = [
-            one.piece
-            for seq, one in self.by_seq.items()
+            entry.piece
+            for seq, entry in self.by_seq.items()
             if seq > after
-            and not (bundled and seq <= counted and one.piece.reason is Reason.FEED)
-            and audience in (None, one.audience)
-            and (not personal or one.piece.reason in PERSONAL)
+            and not (bundled and seq <= counted and entry.piece.reason is Reason.FEED)
+            and audience in (None, entry.audience)
+            and (not personal or entry.piece.reason in PERSONAL)
         ]
-        most, above = len(pieces) if limit is None else limit, BUNDLE_ABOVE if bundled else None
-        return lines_of(pieces, limit=most, bundle_above=above), len(pieces)
+        max_lines, bundle_above = len(pieces) if limit is None else limit, BUNDLE_ABOVE if bundled else None
+        return lines_of(pieces, limit=max_lines, bundle_above=bundle_above), len(pieces)
 
 
-class UnreadList:
+class UnreadNewsCache:
     """Cache of the latest `UnreadNews` snapshot. Safe to use from any database reader thread."""
 
     def __init__(self) -> None:
-        self._last = UnreadNews({}, Counter(), -1, 0, 0)
+        self._snapshot = UnreadNews({}, Counter(), -1, 0, 0)
 
     def read(self, db: sqlite3.Connection, now: int) -> UnreadNews:
-        last, change = self._last, last_change(db)
-        is_valid = last.since <= now < last.until and last.change <= change
-        if is_valid and last.change == change:
-            return last
-        items = changed_since(db, last.change) if is_valid else None
+        cached, change_counter = self._snapshot, last_change(db)
+        is_valid = cached.valid_from <= now < cached.valid_until and cached.change_counter <= change_counter
+        if is_valid and cached.change_counter == change_counter:
+            return cached
+        items = changed_since(db, cached.change_counter) if is_valid else None
         if items is None or len(items) > _MAX_CHANGED_ITEMS:
             by_item: dict[Cid | None, list[Unseen]] = {}
-            for one in unseen(db, now=now):
-                by_item.setdefault(one.piece.item, []).append(one)
-            self._last = found = UnreadNews(
-                by_item, _sizes(by_item.values()), change, now, next_change_by_time(db, now=now)
+            for entry in unseen(db, now=now):
+                by_item.setdefault(entry.piece.item, []).append(entry)
+            self._snapshot = snapshot = UnreadNews(
+                by_item,
+                _count_group_sizes(by_item.values()),
+                change_counter,
+                now,
+                next_change_by_time(db, now=now),
             )
-            return found
+            return snapshot
         changed: dict[Cid | None, Sequence[Unseen]] = {item: unseen(db, now=now, item=item) for item in items}
-        until = min([last.until, *(next_change_by_time(db, now=now, item=item) for item in items)])
-        sizes = last.sizes - _sizes(last.by_item.get(item, ()) for item in items) + _sizes(changed.values())
-        self._last = found = UnreadNews({**last.by_item, **changed}, sizes, change, now, until)
-        return found
+        until = min([cached.valid_until, *(next_change_by_time(db, now=now, item=item) for item in items)])
+        sizes = (
+            cached.group_sizes
+            - _count_group_sizes(cached.by_item.get(item, ()) for item in items)
+            + _count_group_sizes(changed.values())
+        )
+        self._snapshot = snapshot = UnreadNews(
+            {**cached.by_item, **changed}, sizes, change_counter, now, until
+        )
+        return snapshot
 
 
-def _sizes(news: Iterable[Sequence[Unseen]]) -> Counter[Group]:
-    groups = grouped(one.piece for some in news for one in some if one.piece.reason in PERSONAL)
+def _count_group_sizes(news: Iterable[Sequence[Unseen]]) -> Counter[Group]:
+    groups = grouped(entry.piece for entries in news for entry in entries if entry.piece.reason in PERSONAL)
     return Counter({group: len(pieces) for group, pieces in groups.items()})

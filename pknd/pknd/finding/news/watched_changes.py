@@ -33,19 +33,19 @@ from pknd.storage.store.records.version_list import number_of
 
 
 @value_class
-class Concern:
+class WatchEffect:
     """Effect of a new record on the pages and folders that the user watches.
 
-    `is_watched`: the record's item is watched. `move`: the event, such as "moved-in", if a move is news.
-    `since`: the number of the version before this edit, or 0 for a new item.
+    `is_watched`: the record's item is watched. `move_event`: the event, such as "moved-in", if a move is
+    news. `previous_version`: the number of the version before this edit, or 0 for a new item.
     """
 
     is_watched: bool = False
-    move: str | None = None
-    since: int | None = None
+    move_event: str | None = None
+    previous_version: int | None = None
 
 
-NO_CONCERN = Concern()
+NO_EFFECT = WatchEffect()
 
 
 class WatchedChanges:
@@ -56,80 +56,102 @@ class WatchedChanges:
 
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
         self._me = me
-        self._rows = {one.target: one for one in watched_rows(db)}
-        self._followed: dict[tuple[Target, Target], WatchedRow] = {}
+        self._rows = {row.target: row for row in watched_rows(db)}
+        self._moved_watches: dict[tuple[Target, Target], WatchedRow] = {}
 
     @property
-    def has_followed(self) -> bool:
-        return bool(self._followed)
+    def has_moved_watches(self) -> bool:
+        return bool(self._moved_watches)
 
-    def concern(self, db: sqlite3.Connection, came: Came) -> Concern:
-        if not self._rows or (held := get_row(db, came.rowid)) is None:
-            return NO_CONCERN
-        state, is_version = state_of(db, came.item), came.kind in ITEM_KINDS
+    def find_effect(self, db: sqlite3.Connection, arrival: Came) -> WatchEffect:
+        if not self._rows or (stored := get_row(db, arrival.rowid)) is None:
+            return NO_EFFECT
+        state, is_version = state_of(db, arrival.item), arrival.kind in ITEM_KINDS
         moves = (
-            moves_since(db, state, held.record) if came.kind == PLACE or (is_version and came.later) else []
+            moves_since(db, state, stored.record)
+            if arrival.kind == PLACE or (is_version and arrival.later)
+            else []
         )
         for move in moves:
-            self._follow_rename(state, move, held)
-        is_first = is_version and not came.later
+            self._follow_rename(state, move, stored)
+        is_first = is_version and not arrival.later
         # The first version of a watched page only gives it other readers.
-        page = not is_first and any(self._counts(one, held) for one in page_targets(db, state))
-        inside = self._folders(state, state.path or TOP, held)
-        before = self._folders(state, moves[0].old, held) if moves else inside
-        if came.kind == PLACE and moves:
-            return Concern(move=self._event(moves, page, before, inside))
-        is_concerned = page or bool(before or inside)
-        return Concern(is_concerned, since=_since(db, held) if is_concerned and is_version else None)
+        is_page_watched = not is_first and any(
+            self._was_watching(target, stored) for target in page_targets(db, state)
+        )
+        folders_after = self._watched_folders(state, state.path or TOP, stored)
+        folders_before = self._watched_folders(state, moves[0].old, stored) if moves else folders_after
+        if arrival.kind == PLACE and moves:
+            return WatchEffect(
+                move_event=self._classify_move(moves, is_page_watched, folders_before, folders_after)
+            )
+        is_affected = is_page_watched or bool(folders_before or folders_after)
+        return WatchEffect(
+            is_affected,
+            previous_version=_previous_version_number(db, stored) if is_affected and is_version else None,
+        )
 
     def save(self, db: sqlite3.Connection) -> None:
         """Store watches for the new paths of moved folders. An old path stays watched while it has items."""
-        for (old, _), row in self._followed.items():
+        for (old, _), row in self._moved_watches.items():
             if is_watched(db, old) and not is_watched(db, row.target):
                 put_watched(db, row)
-        for old in {old for old, _ in self._followed}:
+        for old in {old for old, _ in self._moved_watches}:
             if is_watched(db, old) and not has_items(db, old):
                 remove_watched(db, old.key)
 
-    def _counts(self, target: Target, held: StoredRecord) -> bool:
-        """Tell whether the user was already watching `target` when the record `held` appeared.
+    def _was_watching(self, target: Target, stored: StoredRecord) -> bool:
+        """Tell whether the user was already watching `target` when the record `stored` appeared.
 
         Without this check, a new device would report all the old records that it receives as news.
         """
         row = self._rows.get(target)
-        return row is not None and (held.received if row.is_local else held.record.time) >= row.made
+        return row is not None and (stored.received if row.is_local else stored.record.time) >= row.made
 
-    def _folders(self, state: ItemState, path: str, held: StoredRecord) -> list[Target]:
-        return [one for one in folder_targets(state, path, self._me) if self._counts(one, held)]
+    def _watched_folders(self, state: ItemState, path: str, stored: StoredRecord) -> list[Target]:
+        return [
+            folder for folder in folder_targets(state, path, self._me) if self._was_watching(folder, stored)
+        ]
 
-    def _event(
-        self, moves: list[FolderMove], page: bool, before: list[Target], inside: list[Target]
+    def _classify_move(
+        self,
+        moves: list[FolderMove],
+        is_page_watched: bool,
+        folders_before: list[Target],
+        folders_after: list[Target],
     ) -> str | None:
         """Return "moved-in", "moved-out" or "refiled" for an item's move, or None if the move is not news.
 
-        `before` and `inside` are the watched folders that contain the item before and after its `moves`.
-        `page` says that the item itself is watched. Moving together with a watched folder is not news.
+        `folders_before` and `folders_after` are the watched folders that contain the item before and after
+        its `moves`.
+        `is_page_watched` says that the item itself is watched. Moving together with a watched folder is not
+        news.
         """
         first = moves[0]
         if first.old == moves[-1].new:
             return None
         for move in moves:
-            before = [replace(one, path=move.carried(one.path) or one.path) for one in before]
-        if not set(before) <= set(inside):
+            folders_before = [
+                replace(folder, path=move.new_path_of(folder.path) or folder.path)
+                for folder in folders_before
+            ]
+        if not set(folders_before) <= set(folders_after):
             return MOVED_OUT
-        for one in set(inside).difference(before):
+        for folder in set(folders_after).difference(folders_before):
             # The user's other machine may have told of the new path before the move itself came.
-            former = [replace(one, path=old).key for old in trail(first.old) if first.carried(old)]
-            if self._rows[one].was not in former:
+            former_keys = [
+                replace(folder, path=old).key for old in trail(first.old) if first.new_path_of(old)
+            ]
+            if self._rows[folder].was not in former_keys:
                 return MOVED_IN
-        return REFILED if page and first.below is None else None
+        return REFILED if is_page_watched and first.depth is None else None
 
-    def _follow_rename(self, state: ItemState, move: FolderMove, held: StoredRecord) -> None:
-        for old in self._folders(state, move.old, held):
-            if (path := move.carried(old.path)) is not None:
+    def _follow_rename(self, state: ItemState, move: FolderMove, stored: StoredRecord) -> None:
+        for old in self._watched_folders(state, move.old, stored):
+            if (path := move.new_path_of(old.path)) is not None:
                 new = replace(old, path=path)
                 self._rows.setdefault(new, replace(self._rows[old], target=new, was=old.key))
-                self._followed[old, new] = self._rows[new]
+                self._moved_watches[old, new] = self._rows[new]
 
 
 def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
@@ -149,7 +171,7 @@ def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
     trees = [state.circle] if state.circle else []
     if state.begun_by is not None and not (state.circle and state.begun_by == me):
         trees.append(did_key(state.begun_by))
-    return [Target(None, tree, one) for tree in trees for one in trail(path)]
+    return [Target(None, tree, folder_path) for tree in trees for folder_path in trail(path)]
 
 
 def has_items(db: sqlite3.Connection, folder: Target, *, also_trashed: bool = False) -> bool:
@@ -166,10 +188,11 @@ def has_items(db: sqlite3.Connection, folder: Target, *, also_trashed: bool = Fa
     return also_trashed and db.execute(query + "trashed NOT NULL", values).fetchone() is not None
 
 
-def _since(db: sqlite3.Connection, version: StoredRecord) -> int:
+def _previous_version_number(db: sqlite3.Connection, version: StoredRecord) -> int:
     if version.record.item is None:
         return 0
     parents = held_versions(db, version.record.replaces)
     return max(
-        (number_of(db, one.record) for one in parents), default=max(number_of(db, version.record) - 1, 1)
+        (number_of(db, parent.record) for parent in parents),
+        default=max(number_of(db, version.record) - 1, 1),
     )

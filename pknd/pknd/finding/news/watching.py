@@ -40,11 +40,11 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.social.circle_members import departures
 
-_LIST = NextStep(Step.LIST_WATCHES)
-_GATHER_SECONDS = 0.5
+_LIST_WATCHES_STEP = NextStep(Step.LIST_WATCHES)
+_DEBOUNCE_SECONDS = 0.5
 
 
-class Watching:
+class WatchList:
     def __init__(self, env: Environment, people: CurrentView) -> None:
         self._env = env
         self._people = people
@@ -54,98 +54,102 @@ class Watching:
         store = self._env.store
         changed = store.changes.wakeup(Topic.PEOPLE, Topic.STATES, Topic.REMOVALS)
 
-        def mend(db: sqlite3.Connection) -> None:
-            for old, new in self._outdated(db):
+        def update_watches(db: sqlite3.Connection) -> None:
+            for old, new in self._find_outdated(db):
                 remove_watched(db, old.target.key)
                 if new is not None and not is_watched(db, new):
                     put_watched(db, replace(old, target=new, was=None))
 
         while True:
-            await changed.wait(gather=_GATHER_SECONDS)
-            if await store.read(self._outdated):
+            await changed.wait(gather=_DEBOUNCE_SECONDS)
+            if await store.read(self._find_outdated):
                 with suppress(DiskFull):
-                    await store.write(mend)
+                    await store.write(update_watches)
 
-    async def listed(self) -> tuple[Watched, ...]:
+    async def list_watches(self) -> tuple[Watched, ...]:
         view, now = self._people.view, self._env.now()
         return await self._env.store.read(lambda db: list_watched(db, view, now))
 
-    async def begin(self, request: WatchedRequest) -> Watched:
+    async def start_watching(self, request: WatchedRequest) -> Watched:
         """Watch a page or folder from now on. A second call changes nothing. Raises DomainError."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> Watched:
-            target = _target(db, view, request)
-            if (held := next(iter(_rows_for(db, target)), None)) is None:
+            target = _resolve_target(db, view, request)
+            if (existing := next(iter(_rows_for(db, target)), None)) is None:
                 _make_room(db, view, now)
-            row = held or WatchedRow(target, now, is_local=True)
-            if (shown := _shown(db, view, row, now)) is None:
+            row = existing or WatchedRow(target, now, is_local=True)
+            if (watch := _describe_watch(db, view, row, now)) is None:
                 if target.item is None:
                     raise no_folder(target.path)
                 raise DomainError(ErrorCode.CONFLICT, "it is erased, or you have left its team")
             put_watched(db, row)
-            return shown
+            return watch
 
         return await self._env.store.write(work)
 
-    async def end(self, request: WatchedRequest) -> Watched:
+    async def stop_watching(self, request: WatchedRequest) -> Watched:
         """Stop watching a page or folder. Its unread news stay. Raises DomainError."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> Watched:
-            target = _target(db, view, request)
+            target = _resolve_target(db, view, request)
             if not (rows := _rows_for(db, target)):
-                above = target.item and _folder_above(db, view, state_of(db, target.item), now)
+                watched_folder = target.item and _watched_folder_above(
+                    db, view, state_of(db, target.item), now
+                )
                 problem = f"you do not watch this {'folder' if target.item is None else 'page'}"
-                problem += f' itself, but its folder "{above.title}"' if above else ""
-                raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST)
-            for one in rows:
-                remove_watched(db, one.target.key)
+                problem += f' itself, but its folder "{watched_folder.title}"' if watched_folder else ""
+                raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST_WATCHES_STEP)
+            for row in rows:
+                remove_watched(db, row.target.key)
             item = None if target.item is None else cid_text(target.item)
-            return _shown(db, view, rows[0], now) or Watched(target.path[1:], rows[0].made, item, target.path)
+            return _describe_watch(db, view, rows[0], now) or Watched(
+                target.path[1:], rows[0].made, item, target.path
+            )
 
         return await self._env.store.write(work)
 
-    async def of_page(self, item: str) -> tuple[bool, Watched | None]:
+    async def page_status(self, item: str) -> tuple[bool, Watched | None]:
         """Return whether the user watches an item directly, and a watched folder that contains it, if any."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             state = state_of(db, parse_cid(item))
-            is_own = any(is_watched(db, one) for one in page_targets(db, state))
-            return is_own, _folder_above(db, view, state, now)
+            is_direct = any(is_watched(db, target) for target in page_targets(db, state))
+            return is_direct, _watched_folder_above(db, view, state, now)
 
         return await self._env.store.read(work)
 
-    async def of_folder(self, request: WatchedRequest) -> tuple[bool, Watched | None]:
+    async def folder_status(self, request: WatchedRequest) -> tuple[bool, Watched | None]:
         """Return whether the user watches a folder directly, and the nearest watched folder above it."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
-            target = _target(db, view, request)
-            above = [Target(None, target.tree, path) for path in trail(target.path)[:-1]]
-            return is_watched(db, target), _nearest(db, view, above, now)
+            target = _resolve_target(db, view, request)
+            ancestors = [Target(None, target.tree, path) for path in trail(target.path)[:-1]]
+            return is_watched(db, target), _nearest_watched(db, view, ancestors, now)
 
         return await self._env.store.read(work)
 
-    def _outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, Target | None]]:
+    def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, Target | None]]:
         """List the obsolete watches, each with its folder's new location, or None if the watch just ends."""
-        view, found = self._people.view, list[tuple[WatchedRow, Target | None]]()
+        view, outdated = self._people.view, list[tuple[WatchedRow, Target | None]]()
         rows = watched_rows(db)
         # A new or restored machine does not know all circles yet, so only a noted departure counts.
-        left = departures(db, view.me) if rows else {}
+        left_at = departures(db, view.me) if rows else {}
         for row in rows:
             item, tree = row.target.item, row.target.tree
-            circle = state_of(db, present_id(db, item)).circle if left and item else tree
+            circle = state_of(db, present_id(db, item)).circle if left_at and item else tree
             # A later watch is from a machine that knows of the user's return.
-            if circle in left and left[circle] >= row.made:
-                found.append((row, None))
-            elif tree in view.circles and (new := _in_other_circle(db, view, row)) is not None:
-                found.append((row, new))
-        return found
+            if circle in left_at and left_at[circle] >= row.made:
+                outdated.append((row, None))
+            elif tree in view.circles and (new_target := _find_moved_folder(db, view, row)) is not None:
+                outdated.append((row, new_target))
+        return outdated
 
 
-def _in_other_circle(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> Target | None:
+def _find_moved_folder(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> Target | None:
     """If a watched folder is now empty, find the folder in another circle that its items moved to, or None.
 
     It must have the same name, and an item whose audience changed since the watch began. The name is the only
@@ -167,11 +171,13 @@ def _in_other_circle(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) 
 
 
 def list_watched(db: sqlite3.Connection, view: PeopleView, now: int) -> tuple[Watched, ...]:
-    found = (_shown(db, view, row, now) for row in watched_rows(db))
-    return tuple({(one.item, one.circle, one.author, one.folder): one for one in found if one}.values())
+    watches = (_describe_watch(db, view, row, now) for row in watched_rows(db))
+    return tuple(
+        {(watch.item, watch.circle, watch.author, watch.folder): watch for watch in watches if watch}.values()
+    )
 
 
-def _target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> Target:
+def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> Target:
     item, folder, circle, author = request.item, request.folder, request.circle, request.author
     if item is not None and folder is None and circle is None and author is None:
         return Target(find_item(db, item).record.item_id)
@@ -182,17 +188,19 @@ def _target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -
         return Target(None, find_circle(view, circle).id, path)
     if author is not None:
         return Target(None, did_key(find_person(db, view, author)), path)
-    found = [Target(None, one, path) for one in view.circles]
-    found = [one for one in found if is_watched(db, one) or has_items(db, one, also_trashed=True)]
-    if len(found) > 1:
-        names = " or ".join(sorted(audience_label(view, one.tree) for one in found))
-        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} teams have this folder", f"name {names}")
-    return found[0] if found else Target(None, did_key(view.me), path)
+    candidates = [Target(None, circle_id, path) for circle_id in view.circles]
+    candidates = [
+        target for target in candidates if is_watched(db, target) or has_items(db, target, also_trashed=True)
+    ]
+    if len(candidates) > 1:
+        names = " or ".join(sorted(audience_label(view, target.tree) for target in candidates))
+        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(candidates)} teams have this folder", f"name {names}")
+    return candidates[0] if candidates else Target(None, did_key(view.me), path)
 
 
 def _rows_for(db: sqlite3.Connection, target: Target) -> list[WatchedRow]:
     targets = {target} if target.item is None else set(page_targets(db, state_of(db, target.item)))
-    return [one for one in watched_rows(db) if one.target in targets]
+    return [row for row in watched_rows(db) if row.target in targets]
 
 
 def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
@@ -202,24 +210,28 @@ def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
     """
     if len(rows := watched_rows(db)) < MAX_WATCHED:
         return
-    gone = [one for one in rows if _shown(db, view, one, now) is None]
-    if len(rows) - len(gone) >= MAX_WATCHED:
+    dead_rows = [row for row in rows if _describe_watch(db, view, row, now) is None]
+    if len(rows) - len(dead_rows) >= MAX_WATCHED:
         problem = f"you already watch {MAX_WATCHED} pages and folders, the maximum"
         raise DomainError(ErrorCode.TOO_MANY, problem, "stop watching one, or watch their folder instead")
-    for one in gone:
-        remove_watched(db, one.target.key)
+    for row in dead_rows:
+        remove_watched(db, row.target.key)
 
 
-def _folder_above(db: sqlite3.Connection, view: PeopleView, state: ItemState, now: int) -> Watched | None:
-    return _nearest(db, view, folder_targets(state, state.path or TOP, view.me), now)
+def _watched_folder_above(
+    db: sqlite3.Connection, view: PeopleView, state: ItemState, now: int
+) -> Watched | None:
+    return _nearest_watched(db, view, folder_targets(state, state.path or TOP, view.me), now)
 
 
-def _nearest(db: sqlite3.Connection, view: PeopleView, folders: list[Target], now: int) -> Watched | None:
-    found = next((one for one in reversed(folders) if is_watched(db, one)), None)
-    return None if found is None else _shown(db, view, WatchedRow(found, 0), now)
+def _nearest_watched(
+    db: sqlite3.Connection, view: PeopleView, folders: list[Target], now: int
+) -> Watched | None:
+    nearest = next((folder for folder in reversed(folders) if is_watched(db, folder)), None)
+    return None if nearest is None else _describe_watch(db, view, WatchedRow(nearest, 0), now)
 
 
-def _shown(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, now: int) -> Watched | None:
+def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, now: int) -> Watched | None:
     """Describe a watch; None if its page or folder is gone."""
     target = row.target
     if target.item is not None:

@@ -18,8 +18,8 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES, is_enclosure, is_kept
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
-from pknd.finding.questions.records import own_name
-from pknd.finding.questions.snapshots import local_links, relinked
+from pknd.finding.questions.public_names import public_name
+from pknd.finding.questions.snapshots import find_local_links, rewrite_local_links
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
@@ -39,10 +39,10 @@ from pknd.storage.store.records.remarks import own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import ENCLOSED
 
-TEXT_BYTES = 512 * 1024
+MAX_TEXT_BYTES = 512 * 1024
 """A person is to read an enclosure before it goes."""
-FETCH_SECONDS = 3.0
-GATHER_SECONDS = 0.5
+FETCH_TIMEOUT_SECONDS = 3.0
+DEBOUNCE_SECONDS = 0.5
 """An import or a first sync changes many items, and none of this is urgent."""
 _MAX_CACHED_PICTURE_LISTS = 256
 """Enclosures whose lists of pictures are kept while those arrive."""
@@ -54,154 +54,168 @@ def picture_size(record: Record) -> int | None:
     return payload.size if payload and payload.type.startswith("image/") else None
 
 
-def _named_pictures(text: str) -> dict[str, Cid]:
-    links = {link.target: None for link, _, is_embedded in local_links(text) if is_embedded}
+def _find_embedded_pictures(text: str) -> dict[str, Cid]:
+    links = {link.target: None for link, _, is_embedded in find_local_links(text) if is_embedded}
     return {link: cid for link in links if (cid := named_item(link))}
 
 
 class Enclosures:
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
         self._store, self._publisher, self._contents = env.store, publisher, contents
-        self._named = Memo(_MAX_CACHED_PICTURE_LISTS)
+        self._picture_lists = Memo(_MAX_CACHED_PICTURE_LISTS)
 
     async def sign(
-        self, text: str, pictures: Mapping[str, StoredRecord], reader: AuthorId, answers: Cid | None = None
+        self, text: str, pictures: Mapping[str, StoredRecord], reader: AuthorId, question: Cid | None = None
     ) -> list[SignedDraft]:
-        """Sign a note for one person, and then copies of its pictures. Its comment goes on `answers`."""
-        return await self._sign(text, pictures, circle_of_one(reader), Item("", answers=answers))
+        """Sign a note for one person, and then copies of its pictures. Its comment goes on `question`."""
+        return await self._sign_with_pictures(
+            text, pictures, circle_of_one(reader), Item("", answers=question)
+        )
 
-    async def _sign(
+    async def _sign_with_pictures(
         self, text: str, pictures: Mapping[str, StoredRecord], audience: str, fields: Item
     ) -> list[SignedDraft]:
         files: dict[str, SignedDraft] = {}
-        for number, (link, held) in enumerate(pictures.items(), 1):
-            media_type, data = await self.content(held)
+        for number, (link, original) in enumerate(pictures.items(), 1):
+            media_type, data = await self.read_content(original)
             # The file's own name may tell more than the picture does.
             name = f"picture-{number}{suffix_for(media_type)}"
             picture = ParsedContent(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
             [files[link]] = await self._publisher.sign([UnsignedVersion(picture, audience, is_attached=True)])
 
-        def draft() -> UnsignedVersion:
-            words = relinked(text, {link: cid_text(file.record.id) for link, file in files.items()})
-            title, data = leading_heading(words)[1] or "A note", words.encode()
+        def build_draft() -> UnsignedVersion:
+            markdown = rewrite_local_links(
+                text, {link: cid_text(file.record.id) for link, file in files.items()}
+            )
+            title, data = leading_heading(markdown)[1] or "A note", markdown.encode()
             note = ParsedContent(
-                ItemKind.NOTE, title, MARKDOWN, words, data=data, size=len(data), links=links_of(words)
+                ItemKind.NOTE, title, MARKDOWN, markdown, data=data, size=len(data), links=links_of(markdown)
             )
             return UnsignedVersion(note, audience, fields=fields, is_by_others=True).with_fields(onward=True)
 
-        return [*await self._publisher.sign([await asyncio.to_thread(draft)]), *files.values()]
+        return [*await self._publisher.sign([await asyncio.to_thread(build_draft)]), *files.values()]
 
-    async def content(self, held: StoredRecord) -> tuple[str, bytes]:
+    async def read_content(self, version: StoredRecord) -> tuple[str, bytes]:
         """Read the type and the bytes of a version, without camera data."""
-        await self._contents.need(held, FETCH_SECONDS)
-        content = await self._contents.payload(exact_ref(held.record), timeout_s=FETCH_SECONDS)
+        await self._contents.need(version, FETCH_TIMEOUT_SECONDS)
+        content = await self._contents.payload(exact_ref(version.record), timeout_s=FETCH_TIMEOUT_SECONDS)
         data = b"".join([chunk async for chunk in content.chunks])
         return content.media_type, await asyncio.to_thread(without_traces, data)
 
-    async def received_text(self, note: Cid, writer: AuthorId) -> str | None:
+    async def read_received_text(self, note: Cid, writer: AuthorId) -> str | None:
         """Read an enclosure; None if it has ended or is none. Raises DomainError while it is missing."""
-        held = await self._received(note, writer)
-        payload = body_of(held.record).payload if held and is_enclosure(held.record) else None
-        if held is None or payload is None or payload.size > TEXT_BYTES:
+        enclosure = await self._load_received(note, writer)
+        payload = body_of(enclosure.record).payload if enclosure and is_enclosure(enclosure.record) else None
+        if enclosure is None or payload is None or payload.size > MAX_TEXT_BYTES:
             return None
-        return (await self.content(held))[1].decode(errors="replace")
+        return (await self.read_content(enclosure))[1].decode(errors="replace")
 
-    async def copy(self, note: Cid, writer: AuthorId, reader: AuthorId, answers: Cid) -> list[SignedDraft]:
+    async def sign_relayed_copy(
+        self, note: Cid, writer: AuthorId, reader: AuthorId, question: Cid
+    ) -> list[SignedDraft]:
         """Sign a copy of an enclosure for the other side, unless it has ended or breaks the limits."""
-        return await self._cut(note, writer, circle_of_one(reader), answers, None)
+        return await self._sign_copy(note, writer, circle_of_one(reader), question, None)
 
-    async def keep(
+    async def sign_kept_copy(
         self, note: Cid, answer: ThreadEntry, audience: str, preconditions: tuple[Precondition, ...]
     ) -> list[SignedDraft]:
         """Sign a copy of a received enclosure for the readers of its question. Raises DomainError."""
         post = answer.post
-        made = await self._cut(note, post.author, audience, post.record.item_id, answer.speaker)
-        if not made:
+        signed_drafts = await self._sign_copy(
+            note, post.author, audience, post.record.item_id, answer.speaker
+        )
+        if not signed_drafts:
             raise DomainError(
                 ErrorCode.CONFLICT, "the note was deleted or is too large, so nothing was written"
             )
-        return [replace(made[0], draft=replace(made[0].draft, preconditions=preconditions)), *made[1:]]
+        return [
+            replace(signed_drafts[0], draft=replace(signed_drafts[0].draft, preconditions=preconditions)),
+            *signed_drafts[1:],
+        ]
 
-    async def _cut(
-        self, note: Cid, writer: AuthorId, audience: str, answers: Cid, speaker: str | None
+    async def _sign_copy(
+        self, note: Cid, writer: AuthorId, audience: str, question: Cid, speaker: str | None
     ) -> list[SignedDraft]:
         """Copy a note that `writer` sealed for the user. With a `speaker`, it has its credit already."""
-        if (text := await self.received_text(note, writer)) is None:
+        if (text := await self.read_received_text(note, writer)) is None:
             return []
         # A missing picture brings this call back at each change of the store.
-        slot: Slot[dict[str, Cid]] = self._named.slot(note)
-        if (named := slot.value) is None:
-            if len(named := await asyncio.to_thread(_named_pictures, text)) > MAX_PICTURES:
+        slot: Slot[dict[str, Cid]] = self._picture_lists.slot(note)
+        if (picture_ids := slot.value) is None:
+            if len(picture_ids := await asyncio.to_thread(_find_embedded_pictures, text)) > MAX_PICTURES:
                 return []
-            slot.keep(named)
+            slot.keep(picture_ids)
         pictures = {
-            link: held
-            for link, cid in named.items()
-            if (held := await self._received(cid, writer))
-            and ATTACHED in held.record.extra
-            and picture_size(held.record)
+            link: picture
+            for link, cid in picture_ids.items()
+            if (picture := await self._load_received(cid, writer))
+            and ATTACHED in picture.record.extra
+            and picture_size(picture.record)
         }
-        if sum(picture_size(held.record) or 0 for held in pictures.values()) > PICTURE_BYTES:
+        if sum(picture_size(picture.record) or 0 for picture in pictures.values()) > PICTURE_BYTES:
             return []
         # The writer may go offline soon, so all downloads begin at once.
-        for held in pictures.values():
-            await self._contents.bring(held, 0)
+        for picture in pictures.values():
+            await self._contents.bring(picture, 0)
         if speaker is None:
-            speaker = own_name(self._publisher.people, writer)
+            speaker = public_name(self._publisher.people, writer)
             text += f"\n\n*Written by {speaker}.*"
-        fields = Item("", derived_from=note, links=(note,), answers=answers, speaker=speaker)
-        return await self._sign(text, pictures, audience, fields)
+        fields = Item("", derived_from=note, links=(note,), answers=question, speaker=speaker)
+        return await self._sign_with_pictures(text, pictures, audience, fields)
 
-    async def _received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
-        sent = (writer, circle_of_one(self._publisher.people.me))
+    async def _load_received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
+        expected_origin = (writer, circle_of_one(self._publisher.people.me))
 
         def find(db: sqlite3.Connection) -> StoredRecord | None:
             state = state_of(db, cid)
-            is_sent = (state.begun_by, state.audience) == sent
+            is_sent = (state.begun_by, state.audience) == expected_origin
             if has_ended(db, cid, cid) if is_sent else is_retracted(db, cid, writer):
                 return None
             # A foreign record counts as missing, so that the writer does not learn what is held here.
-            if (held := get(db, cid)) is None or (held.record.author, held.record.audience) != sent:
+            if (stored := get(db, cid)) is None or (
+                stored.record.author,
+                stored.record.audience,
+            ) != expected_origin:
                 raise DomainError(
                     ErrorCode.UNREACHABLE, "the enclosed note has not arrived yet", "try again later"
                 )
-            return held
+            return stored
 
         return await self._store.read(find)
 
-    def fate(self, db: sqlite3.Connection, held: StoredRecord) -> tuple[bool, set[Cid]]:
+    def check_obsolete(self, db: sqlite3.Connection, stored: StoredRecord) -> tuple[bool, set[Cid]]:
         """Tell whether an own enclosure or kept note has ended, and on which items that depends."""
-        me, note, body = self._publisher.people.me, held.record.item_id, body_of(held.record)
+        me, note, body = self._publisher.people.me, stored.record.item_id, body_of(stored.record)
         source = get(db, body.derived_from) if body.derived_from else None
         items = [body.answers, body_of(source.record).answers if source and source.record.is_item else None]
-        commented = ENCLOSED.of(note).get(db)
-        inputs = {Cid(cid) for cid in (note, body.derived_from, commented, *items) if cid}
+        commented_item = ENCLOSED.of(note).get(db)
+        inputs = {Cid(cid) for cid in (note, body.derived_from, commented_item, *items) if cid}
         if state_of(db, note).ended:
             return False, inputs
         if body.derived_from and has_ended(db, body.derived_from, body.derived_from):
             return True, inputs
         if any(is_deleted(db, item) for item in items if item):
             return True, inputs
-        if is_kept(held.record):
+        if is_kept(stored.record):
             # Two devices may have kept it at once.
             copies = [copy.record.item_id for copy in kept_copies(db, body.derived_from or note, me)]
             has_moved = body.answers is not None and has_ended(db, body.answers)
             return has_moved or note in copies[1:], inputs.union(copies)
-        if commented is None:
+        if commented_item is None:
             return False, inputs
-        comments = (comment.record.body for comment in own_remarks(db, Cid(commented), "comment", me))
+        comments = (comment.record.body for comment in own_remarks(db, Cid(commented_item), "comment", me))
         return not any(isinstance(body, Comment) and body.encloses == note for body in comments), inputs
 
     async def delete(self, note: Cid) -> None:
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
-            if (held := current_version(db, note)) is None:
+            if (version := current_version(db, note)) is None:
                 return []
             files = [file for file in attachments_of(db, [note], self._publisher.people) if file.now is None]
             drafts = (
                 retraction_draft(file.audience, file.held.record.item_id, *file.preconditions)
                 for file in files
             )
-            return [retraction_draft(held.record.audience, note), *drafts]
+            return [retraction_draft(version.record.audience, note), *drafts]
 
         await self._publisher.commit_plan(plan)
         await self._store.write(ENCLOSED.of(note).remove)

@@ -19,9 +19,9 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
 from pknd.base.advice import join_command
 from pknd.base.errors import DomainError
-from pknd.finding.questions.enclosures import GATHER_SECONDS, Enclosures
+from pknd.finding.questions.enclosures import DEBOUNCE_SECONDS, Enclosures
 from pknd.finding.questions.note_answers import Addressee, NoteAnswers
-from pknd.finding.questions.records import own_name
+from pknd.finding.questions.public_names import public_name
 from pknd.library.references import find_record
 from pknd.library.remarks.onward import is_meant_for
 from pknd.library.remarks.service import Enclosed, Remarks
@@ -36,9 +36,9 @@ from pknd.storage.store.settings import OFFERED_TEAM
 from pknd.storage.store.social.invitations import note_team_of_two, saved_invitations
 from pknd.storage.store.social.teams import known_circle
 
-_LOOK_SECONDS = 3600.0
-_NAME_BYTES = (CIRCLE_NAME_BYTES - len(" and  999")) // 2
-_TERMS = (
+_CLEANUP_INTERVAL_SECONDS = 3600.0
+_MAX_FIRST_NAME_BYTES = (CIRCLE_NAME_BYTES - len(" and  999")) // 2
+_CONSENT_TEXT = (
     "{0} gets your key and address, and shares a team of two with you. You can then write to each other."
     " As a colleague, {0} sees when you are online,"
     " and finds your public notes and those of your friends, with their names."
@@ -54,12 +54,12 @@ class Introductions:
         social: SocialWing,
         network: NetworkWing,
         remarks: Remarks,
-        answers: NoteAnswers,
+        note_answers: NoteAnswers,
         enclosures: Enclosures,
     ) -> None:
         self._env, self._social, self._network = env, social, network
-        self._remarks, self._answers, self._enclosures = remarks, answers, enclosures
-        self._offering = asyncio.Lock()
+        self._remarks, self._note_answers, self._enclosures = remarks, note_answers, enclosures
+        self._offer_lock = asyncio.Lock()
 
     async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
         """Accept the offer `ref`, or make one below a passed-on question, answer or reply."""
@@ -76,92 +76,93 @@ class Introductions:
                 raise DomainError(
                     ErrorCode.CONFLICT, "this offer is for another person", "make one of your own"
                 )
-            return await self._accept(ref, record, body.speaker, body.encloses, request)
-        to = await self._env.store.read(partial(self._answers.addressee, ref=ref))
-        if to.other is None:
+            return await self._accept_offer(ref, record, body.speaker, body.encloses, request)
+        addressee = await self._env.store.read(partial(self._note_answers.find_addressee, ref=ref))
+        if addressee.other_side is None:
             raise DomainError(
                 ErrorCode.CONFLICT,
                 "this question did not come through a friend",
                 "write to its asker directly",
             )
         if not request.yes:
-            terms = _TERMS.format(to.name, view.name(to.person)[0])
-            terms += f" Your name and words go to {to.comment_readers}. {to.delay}"
+            terms = _CONSENT_TEXT.format(addressee.name, view.name(addressee.person)[0])
+            terms += f" Your name and words go to {addressee.comment_readers}. {addressee.delay_warning}"
             raise question(terms.rstrip(" ."), "nothing was sent")
         try:
-            async with self._offering:
-                return await self._offer(ref, to, request.text or "Shall we connect?")
+            async with self._offer_lock:
+                return await self._send_offer(ref, addressee, request.text or "Shall we connect?")
         finally:
-            await self._end_unused()
+            await self._clean_up_ended_offers()
 
-    async def _offer(self, ref: str, to: Addressee, words: str) -> Remark:
+    async def _send_offer(self, ref: str, addressee: Addressee, comment_text: str) -> Remark:
         view, store = self._social.people.view, self._env.store
-        me = own_name(view, view.me)
-        pair = " and ".join(map(_first_name, (me, to.name)))
-        taken = {circle.name.casefold() for circle in view.circles.values()}
+        my_name = public_name(view, view.me)
+        base_name = " and ".join(map(_first_name, (my_name, addressee.name)))
+        used_names = {circle.name.casefold() for circle in view.circles.values()}
 
-        def begin(db: sqlite3.Connection) -> str:
-            names = (f"{pair} {number}" if number > 1 else pair for number in count(1))
+        def reserve_team_name(db: sqlite3.Connection) -> str:
+            names = (f"{base_name} {number}" if number > 1 else base_name for number in count(1))
             name = next(
                 name
                 for name in names
-                if name.casefold() not in taken and not known_circle(db, named_circle(view.me, name))
+                if name.casefold() not in used_names and not known_circle(db, named_circle(view.me, name))
             )
             note_team_of_two(db, named_circle(view.me, name))
             OFFERED_TEAM.of(named_circle(view.me, name)).put(db, b"")
             return name
 
-        name = await store.write(begin)
+        name = await store.write(reserve_team_name)
         await self._social.circles.new(name, CircleRequest())
         link = await self._network.invitations.invite(InviteRequest(circle=name))
         text = (
-            f"# Connect with {me}\n\nAccept it at the comment that brought this note."
+            f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
             f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
         )
         enclosed = Enclosed(
-            await self._enclosures.sign(text, {}, to.person, parse_cid(to.question)), introduces=True
+            await self._enclosures.sign(text, {}, addressee.person, parse_cid(addressee.question)),
+            introduces=True,
         )
         await store.write(partial(OFFERED_TEAM.of(named_circle(view.me, name)).put, value=enclosed.note))
-        written = await self._answers.write(ref, to, words, enclosed)
-        notice = f"{to.name} can accept for seven days, unless you delete this comment"
-        return replace(written, warnings=(*written.warnings, notice))
+        remark = await self._note_answers.write_comment(ref, addressee, comment_text, enclosed)
+        notice = f"{addressee.name} can accept for seven days, unless you delete this comment"
+        return replace(remark, warnings=(*remark.warnings, notice))
 
-    async def _accept(
+    async def _accept_offer(
         self, ref: str, offer: Record, name: str, note: Cid, request: IntroduceRequest
     ) -> Remark:
-        text = await self._enclosures.received_text(note, offer.author)
+        text = await self._enclosures.read_received_text(note, offer.author)
         if text is None:
             raise DomainError(ErrorCode.RETRACTED, "this offer was withdrawn", "make one of your own")
         if self._network.joins.check(text).kind is not Kind.CIRCLE:
             problem = f"this invitation would make you trust {name}, so it is no introduction"
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:
-            terms = _TERMS.format(name, self._social.people.view.name(offer.author)[0])
+            terms = _CONSENT_TEXT.format(name, self._social.people.view.name(offer.author)[0])
             raise question(
                 f"{terms} {name} is the team's admin, and can add other people later."
                 " The question's readers see your name and that you accepted",
                 "nothing was sent",
             )
-        joining = await self._network.joins.join(JoinRequest(text), is_offer=True)
-        written = await self._remarks.comment(ref, CommentRequest(request.text or "Accepted.", onward=True))
-        if joining.circle is None:
+        join_result = await self._network.joins.join(JoinRequest(text), is_offer=True)
+        remark = await self._remarks.comment(ref, CommentRequest(request.text or "Accepted.", onward=True))
+        if join_result.circle is None:
             notice = f"{name}'s computer was not reached yet; pkn keeps trying until the offer expires"
         else:
             notice = f"you and {name} are now connected, and can ask and write to each other"
-        return replace(written, warnings=(*written.warnings, notice))
+        return replace(remark, warnings=(*remark.warnings, notice))
 
     async def run(self) -> None:
         """Keep deleting the teams of offers that expired or were withdrawn."""
         changed = self._env.store.changes.wakeup(Topic.REMOVALS)
         while True:
             await self._env.store.pause.wait()
-            await self._end_unused()
-            await changed.wait(_LOOK_SECONDS, gather=GATHER_SECONDS)
+            await self._clean_up_ended_offers()
+            await changed.wait(_CLEANUP_INTERVAL_SECONDS, gather=DEBOUNCE_SECONDS)
 
-    async def _end_unused(self) -> None:
+    async def _clean_up_ended_offers(self) -> None:
         store = self._env.store
-        async with self._offering:
-            for team, links in (await store.read(self._ended)).items():
+        async with self._offer_lock:
+            for team, links in (await store.read(self._find_ended_offers)).items():
                 for number in links:
                     await self._network.invitations.remove(number)
                 # Read after the link's end, since a guest may just have come.
@@ -173,16 +174,18 @@ class Introductions:
                     await self._social.circles.delete(audience_label(view, team))
                 await store.write(OFFERED_TEAM.of(team).remove)
 
-    def _ended(self, db: sqlite3.Connection) -> dict[str, list[int]]:
+    def _find_ended_offers(self, db: sqlite3.Connection) -> dict[str, list[int]]:
         """Map the team of each offer that has ended to the number of its link, if that is left."""
         ended = {}
         for team, note in OFFERED_TEAM.members(db).items():
-            links = [saved for saved in saved_invitations(db, own=True) if saved.circle == team][:1]
+            links = [
+                invitation for invitation in saved_invitations(db, own=True) if invitation.circle == team
+            ][:1]
             if not (links and links[0].content.expires > self._env.now() and get(db, Cid(note))):
-                ended[team] = [saved.number for saved in links]
+                ended[team] = [invitation.number for invitation in links]
         return ended
 
 
 def _first_name(name: str) -> str:
     first = member_name(name).partition(" ")[0].lstrip("-")
-    return first.encode()[:_NAME_BYTES].decode(errors="ignore") or "friend"
+    return first.encode()[:_MAX_FIRST_NAME_BYTES].decode(errors="ignore") or "friend"

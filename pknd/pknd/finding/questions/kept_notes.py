@@ -37,7 +37,7 @@ class _KeepingPlan(NamedTuple):
     side: Side
     answer: ThreadEntry
     note: Cid
-    kept: StoredRecord | None
+    existing_copy: StoredRecord | None
     preconditions: tuple[Precondition, ...]
 
 
@@ -50,27 +50,29 @@ class KeptNotes:
         self._remarks = remarks
         self._enclosures = enclosures
 
-    async def keep(self, ref: str, request: KeepRequest) -> Remark:
+    async def keep_note(self, ref: str, request: KeepRequest) -> Remark:
         """Mark the answer `ref` as the solution and keep its note in one commit, unless that is done."""
-        plan = await self._store.read(partial(self._plan, ref=ref))
+        plan = await self._store.read(partial(self._plan_keeping, ref=ref))
         audience = plan.side.audience or ""
-        made: list[SignedDraft] = []
-        if plan.kept is None:
-            made = await self._enclosures.keep(plan.note, plan.answer, audience, plan.preconditions)
-        note = made[0].record if plan.kept is None else plan.kept.record
+        signed_drafts: list[SignedDraft] = []
+        if plan.existing_copy is None:
+            signed_drafts = await self._enclosures.sign_kept_copy(
+                plan.note, plan.answer, audience, plan.preconditions
+            )
+        note = signed_drafts[0].record if plan.existing_copy is None else plan.existing_copy.record
         solution = solution_of(plan.side)
         if solution and solution.name == plan.answer.post.name and not request.text:
-            if made:
-                await self._publisher.commit(made)
-            remark = self._remarks.told(note, plan.question, unchanged=not made)
+            if signed_drafts:
+                await self._publisher.commit(signed_drafts)
+            remark = self._remarks.told(note, plan.question, unchanged=not signed_drafts)
         else:
             mark = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
-            remark = await self._remarks.comment(cid_text(plan.answer.post.name), mark, beside=made)
+            remark = await self._remarks.comment(cid_text(plan.answer.post.name), mark, beside=signed_drafts)
         readers = readers_in_words(self._publisher.people, audience)
         notice = f"the note {body_of(note).title!r} is kept for {readers}"
         return replace(remark, warnings=(notice, *remark.warnings))
 
-    def _plan(self, db: sqlite3.Connection, ref: str) -> _KeepingPlan:
+    def _plan_keeping(self, db: sqlite3.Connection, ref: str) -> _KeepingPlan:
         view = self._publisher.people
         record = find_record(db, ref).record
         question = current_version(db, record.item_id)
@@ -84,9 +86,11 @@ class KeptNotes:
             raise DomainError(
                 ErrorCode.CONFLICT, f"{problem}, so nothing was written", "mark it as solved only"
             )
-        kept = next(iter(kept_copies(db, note, view.me)), None)
-        if kept and state_of(db, kept.record.item_id).is_trashed:
-            step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(kept.record.item_id)})
+        existing_copy = next(iter(kept_copies(db, note, view.me)), None)
+        if existing_copy and state_of(db, existing_copy.record.item_id).is_trashed:
+            step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(existing_copy.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
-        is_due = same_result(db, lambda db: (has_ended(db, note), len(kept_copies(db, note, view.me))))
-        return _KeepingPlan(question, side, answer, note, kept, (goes_on(state_of(db, side.item)), is_due))
+        is_unchanged = same_result(db, lambda db: (has_ended(db, note), len(kept_copies(db, note, view.me))))
+        return _KeepingPlan(
+            question, side, answer, note, existing_copy, (goes_on(state_of(db, side.item)), is_unchanged)
+        )

@@ -19,9 +19,14 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES, readers_of, referral_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.finding.questions.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
-from pknd.finding.questions.records import own_name
-from pknd.finding.questions.snapshots import local_links, relinked, snapshot, without_names
+from pknd.finding.questions.enclosures import FETCH_TIMEOUT_SECONDS, MAX_TEXT_BYTES, Enclosures, picture_size
+from pknd.finding.questions.public_names import public_name
+from pknd.finding.questions.snapshots import (
+    find_local_links,
+    rewrite_local_links,
+    snapshot_markdown,
+    without_file_names,
+)
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.traces.removal import is_cleanable
@@ -41,7 +46,7 @@ from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import current_version, state_of
 
-_FOR_READERS = (
+_FOR_READERS_NOTICE = (
     "{0} can then keep the note, under your name, for all who read the question, also for later readers."
     " Deleting your answer may not reach every copy."
 )
@@ -49,27 +54,30 @@ _FOR_READERS = (
 
 @value_class
 class Addressee:
-    """The way of an enclosure. It is sealed for `person`: the go-between, if there is an `other` side."""
+    """The way of an enclosure.
 
-    about: str
+    It is sealed for `person`: the go-between, if there is an `other_side` side.
+    """
+
+    reply_to: str
     question: str
     person: AuthorId
     name: str
-    other: OtherSide | None
+    other_side: OtherSide | None
     comment_readers: str
-    delay: str
+    delay_warning: str
     """A warning if `person` is not connected."""
     can_be_kept: bool = False
     """It goes to the asker, whose question is for a team or for trusted people."""
 
 
-class _Cleaned(NamedTuple):
+class _CleanedNote(NamedTuple):
     """A text as it goes, with its pictures by their links, and a sentence for each thing that stays."""
 
     text: str
     pictures: dict[str, StoredRecord]
-    shown: tuple[EnclosedPicture, ...]
-    left_out: tuple[str, ...]
+    picture_previews: tuple[EnclosedPicture, ...]
+    omissions: tuple[str, ...]
 
 
 class NoteAnswers:
@@ -80,148 +88,171 @@ class NoteAnswers:
         items: Items,
         remarks: Remarks,
         enclosures: Enclosures,
-        online: Callable[[], Collection[AuthorId]],
+        online_people: Callable[[], Collection[AuthorId]],
     ) -> None:
         self._store, self._people, self._items = env.store, people, items
-        self._remarks, self._enclosures, self._online = remarks, enclosures, online
+        self._remarks, self._enclosures, self._online_people = remarks, enclosures, online_people
 
     async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
         """Show what would go, and to whom. It writes nothing."""
-        to = await self._store.read(partial(self.addressee, ref=ref))
+        addressee = await self._store.read(partial(self.find_addressee, ref=ref))
         if (request.note is None) == (request.text is None):
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "a preview is of a note or of a text", "give one of them"
             )
         text, targets = (
-            await self._note(request.note, request.section) if request.note else (request.text or "", {})
+            await self._read_own_note(request.note, request.section)
+            if request.note
+            else (request.text or "", {})
         )
         if request.text and request.section:
-            text = await asyncio.to_thread(snapshot, text, MARKDOWN, "", request.section)
-        text, _, shown, left_out = await self._cleaned(text, targets)
-        readers = (*([to.name] if to.other else []), self._people.view.name(to.person)[0])
-        preview = EnclosurePreview(
-            to.about, to.question, text, readers, to.comment_readers, shown, left_out, to.delay
+            text = await asyncio.to_thread(snapshot_markdown, text, MARKDOWN, "", request.section)
+        text, _, picture_previews, omissions = await self._clean_note(text, targets)
+        readers = (
+            *([addressee.name] if addressee.other_side else []),
+            self._people.view.name(addressee.person)[0],
         )
-        if not to.can_be_kept:
+        preview = EnclosurePreview(
+            addressee.reply_to,
+            addressee.question,
+            text,
+            readers,
+            addressee.comment_readers,
+            picture_previews,
+            omissions,
+            addressee.delay_warning,
+        )
+        if not addressee.can_be_kept:
             return preview
-        choices = (f"For {to.name} and the readers of the question", f"For {to.name} only")
-        return replace(preview, choices=choices, for_readers_notice=_FOR_READERS.format(to.name))
+        choices = (f"For {addressee.name} and the readers of the question", f"For {addressee.name} only")
+        return replace(
+            preview, choices=choices, for_readers_notice=_FOR_READERS_NOTICE.format(addressee.name)
+        )
 
     async def send(self, ref: str, request: EncloseRequest) -> Remark:
         """Write a comment with the text of a preview as its enclosure."""
-        to = await self._store.read(partial(self.addressee, ref=ref))
-        if request.for_readers and not to.can_be_kept:
+        addressee = await self._store.read(partial(self.find_addressee, ref=ref))
+        if request.for_readers and not addressee.can_be_kept:
             problem = "a note can be for the readers only of a question to a team or to trusted people"
-            raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {to.name} only")
-        text, pictures, *_ = await self._cleaned(request.enclosure, {})
+            raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {addressee.name} only")
+        text, pictures, *_ = await self._clean_note(request.enclosure, {})
         if text != request.enclosure:
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
         await asyncio.to_thread(check_secret, text, PUBLIC)
-        made = await self._enclosures.sign(text, pictures, to.person, parse_cid(to.question))
-        return await self.write(ref, to, request.text, Enclosed(made, for_readers=request.for_readers))
+        signed_drafts = await self._enclosures.sign(
+            text, pictures, addressee.person, parse_cid(addressee.question)
+        )
+        return await self.write_comment(
+            ref, addressee, request.text, Enclosed(signed_drafts, for_readers=request.for_readers)
+        )
 
-    async def write(self, ref: str, to: Addressee, words: str, enclosed: Enclosed) -> Remark:
-        name = "".join(char for char in to.name if char not in "[]\\`<%@")
-        thing = "An invitation" if enclosed.introduces else "A note"
-        link = f"[{thing} for {name}](pkn:{cid_text(enclosed.note)})"
-        request = CommentRequest(f"{words.strip()}\n\n{link}", onward=to.other is not None)
+    async def write_comment(self, ref: str, addressee: Addressee, text: str, enclosed: Enclosed) -> Remark:
+        name = "".join(char for char in addressee.name if char not in "[]\\`<%@")
+        label = "An invitation" if enclosed.introduces else "A note"
+        link = f"[{label} for {name}](pkn:{cid_text(enclosed.note)})"
+        request = CommentRequest(f"{text.strip()}\n\n{link}", onward=addressee.other_side is not None)
         return await self._remarks.comment(ref, request, enclosed)
 
-    def addressee(self, db: sqlite3.Connection, ref: str) -> Addressee:
+    def find_addressee(self, db: sqlite3.Connection, ref: str) -> Addressee:
         """Find who gets an enclosure that answers a question or one of its comments. Raises DomainError."""
         view = self._people.view
-        state, held, about = self._remarks.subject(db, ref, CommentRequest("", answer=True))
-        other = read_other_side(db, view, held.record, about)
-        person = other.go_between if other else state.owner or held.record.author
-        friend, problem = view.name(person)[0], None
+        state, question, reply_to = self._remarks.subject(db, ref, CommentRequest("", answer=True))
+        other_side = read_other_side(db, view, question.record, reply_to)
+        person = other_side.go_between if other_side else state.owner or question.record.author
+        friend_name, problem = view.name(person)[0], None
         if person == view.me:
             problem = "a note goes to the person who asks, or to the writer of a passed-on answer"
-        elif other and not other.crossing.relays:
-            problem = f"{friend}'s pkn passes no note or invitation of yours on to {other.name}"
-        elif other and other.problem:
-            problem = f"{other.name} would not get it: {other.problem}"
+        elif other_side and not other_side.crossing.relays:
+            problem = f"{friend_name}'s pkn passes no note or invitation of yours on to {other_side.name}"
+        elif other_side and other_side.problem:
+            problem = f"{other_side.name} would not get it: {other_side.problem}"
         elif person not in view.neighbours:
-            problem = f"{friend} is no friend or colleague of yours, so a note might never arrive"
+            problem = f"{friend_name} is no friend or colleague of yours, so a note might never arrive"
         if problem:
             raise DomainError(ErrorCode.CONFLICT, problem, "answer in words")
-        readers = [other.readers] if other else []
+        readers = [other_side.readers] if other_side else []
         if state.circle or not state.audience or state.owner == view.me:
             readers.append(
                 ("the team " if state.circle else "") + readers_in_words(view, state.audience or PUBLIC)
             )
-        name = other.name if other else own_name(view, person)
-        delay = (
-            f"{friend} is not connected now. This waits until your computers connect,"
+        name = other_side.name if other_side else public_name(view, person)
+        delay_warning = (
+            f"{friend_name} is not connected now. This waits until your computers connect,"
             " since a team's mailbox carries nothing that is for one person."
         )
-        referral = referral_in(held.record)
+        referral = referral_in(question.record)
         audience = referral.readers if referral else readers_of(state.audience)
         return Addressee(
-            cid_text(about),
+            cid_text(reply_to),
             cid_text(state.item),
             person,
             name,
-            other,
+            other_side,
             ", and ".join(readers) or "the question's readers",
-            "" if person in self._online() else delay,
+            "" if person in self._online_people() else delay_warning,
             can_be_kept=state.owner != view.me and audience in KEEPING_READERS,
         )
 
-    async def _note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
+    async def _read_own_note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
         """Return the text of one of the user's notes, and the items that its links lead to."""
         note = await self._items.show(ref, fetch=False, timeout_s=0)
         if not await self._store.read(lambda db: is_own_work(db, parse_cid(note.item), self._people.view.me)):
             problem = f"{note.title!r} belongs to a team, or has another person's words"
             raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
         if not note.have_payload:
-            note = await self._items.show(ref, fetch=True, timeout_s=FETCH_SECONDS)
+            note = await self._items.show(ref, fetch=True, timeout_s=FETCH_TIMEOUT_SECONDS)
         text = note.document_text or "\n\n".join(filter(None, (note.text, note.url)))
         if not text.strip() or note.text_state is TextState.UNREACHABLE:
             raise DomainError(
                 ErrorCode.NO_PAYLOAD, f"this computer has no text of {note.title!r}", "choose another note"
             )
         media_type = "text/plain" if note.document_text else note.media_type or MARKDOWN
-        return await asyncio.to_thread(snapshot, text, media_type, note.title, section), note.targets
+        return await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section), note.targets
 
-    async def _cleaned(self, text: str, targets: Mapping[str, str]) -> _Cleaned:
+    async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
         view = self._people.view
         if not text.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the note is empty", "leave in it what you want to send")
-        if len(text.encode(errors="replace")) > TEXT_BYTES:
+        if len(text.encode(errors="replace")) > MAX_TEXT_BYTES:
             raise DomainError(
-                ErrorCode.TOO_LARGE, f"the note is longer than {size(TEXT_BYTES)}", "send one section"
+                ErrorCode.TOO_LARGE, f"the note is longer than {size(MAX_TEXT_BYTES)}", "send one section"
             )
         text = await asyncio.to_thread(
             lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
         )
         links = await asyncio.to_thread(
-            lambda: [(link.target, is_embedded) for link, _, is_embedded in local_links(text)]
+            lambda: [(link.target, is_embedded) for link, _, is_embedded in find_local_links(text)]
         )
-        ids, pictures, left_out = dict[str, str](), dict[str, StoredRecord](), list[str]()
-        shown, names = list[EnclosedPicture](), set[str]()
-        for link, is_shown in dict.fromkeys(links):
+        picture_ids, pictures, omissions = dict[str, str](), dict[str, StoredRecord](), list[str]()
+        picture_previews, picture_names = list[EnclosedPicture](), set[str]()
+        for link, is_embedded in dict.fromkeys(links):
             cid = named_item(link) or named_item(f"pkn:{targets.get(link)}")
-            held = await self._store.read(partial(_current, cid=cid)) if cid else None
-            name = body_of(held.record).title if held else link.strip("[]")
-            if is_shown:
-                names |= {name, (body_of(held.record).name if held else None) or name}
-            if held is None or not is_shown or not picture_size(held.record):
-                left_out.append(f'"{name}" stays here, and the link to it is left out')
-            elif isinstance(picture := await self._checked(held, pictures), str):
-                left_out.append(f'the picture "{name}" stays here: {picture}')
+            target = await self._store.read(partial(_find_current_version, cid=cid)) if cid else None
+            name = body_of(target.record).title if target else link.strip("[]")
+            if is_embedded:
+                picture_names |= {name, (body_of(target.record).name if target else None) or name}
+            if target is None or not is_embedded or not picture_size(target.record):
+                omissions.append(f'"{name}" stays here, and the link to it is left out')
+            elif isinstance(picture := await self._check_picture(target, pictures), str):
+                omissions.append(f'the picture "{name}" stays here: {picture}')
             else:
-                ids[link], pictures[f"pkn:{picture.id}"] = picture.id, held
-                shown.append(picture)
+                picture_ids[link], pictures[f"pkn:{picture.id}"] = picture.id, target
+                picture_previews.append(picture)
         # The description of a picture that stays becomes plain text, and titles are found by their new ids.
         text = await asyncio.to_thread(
-            lambda: without_names(relinked(without_names(text, names), ids), names)
+            lambda: without_file_names(
+                rewrite_local_links(without_file_names(text, picture_names), picture_ids), picture_names
+            )
         )
-        return _Cleaned(
-            text.lstrip("\n").rstrip(), pictures, tuple(dict.fromkeys(shown)), tuple(dict.fromkeys(left_out))
+        return _CleanedNote(
+            text.lstrip("\n").rstrip(),
+            pictures,
+            tuple(dict.fromkeys(picture_previews)),
+            tuple(dict.fromkeys(omissions)),
         )
 
-    async def _checked(
+    async def _check_picture(
         self, picture: StoredRecord, others: Mapping[str, StoredRecord]
     ) -> EnclosedPicture | str:
         """Describe a picture, or say why it cannot go with the others."""
@@ -229,11 +260,11 @@ class NoteAnswers:
             lambda db: is_own_work(db, picture.record.item_id, self._people.view.me)
         ):
             return "it belongs to a team or another person"
-        sizes = {held.rowid: picture_size(held.record) or 0 for held in (picture, *others.values())}
+        sizes = {stored.rowid: picture_size(stored.record) or 0 for stored in (picture, *others.values())}
         if len(sizes) > MAX_PICTURES or sum(sizes.values()) > PICTURE_BYTES:
             return f"at most {MAX_PICTURES} pictures go along, with {size(PICTURE_BYTES)} together"
         try:
-            media_type, data = await self._enclosures.content(picture)
+            media_type, data = await self._enclosures.read_content(picture)
         except DomainError as error:
             return error.message
         if await asyncio.to_thread(keeps_place, ParsedContent(ItemKind.FILE, "", media_type, data=data)):
@@ -248,7 +279,7 @@ class NoteAnswers:
         )
 
 
-def _current(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
-    named = get(db, cid)
-    item = present_id(db, named.record.item_id if named else cid)
+def _find_current_version(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
+    stored = get(db, cid)
+    item = present_id(db, stored.record.item_id if stored else cid)
     return None if state_of(db, item).is_trashed else current_version(db, item)

@@ -26,8 +26,8 @@ from pkn_protocol.records.referrals import (
 )
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.finding.questions.enclosures import GATHER_SECONDS, Enclosures
-from pknd.finding.questions.records import own_name
+from pknd.finding.questions.enclosures import DEBOUNCE_SECONDS, Enclosures
+from pknd.finding.questions.public_names import public_name
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
@@ -45,7 +45,7 @@ from pknd.storage.store.records.states import current_version, owner_of, state_o
 from pknd.storage.store.settings import COPIED_ANSWER
 
 _FIRST_RETRY_SECONDS = 2.0
-_LAST_RETRY_SECONDS = 900.0
+_MAX_RETRY_SECONDS = 900.0
 _HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
 
@@ -53,8 +53,8 @@ class _RelayPlan(NamedTuple):
     """The writes that a question or note needs, and the ids whose changes can call for more."""
 
     writes: list[Callable[[], Awaitable[object]]]
-    inputs: set[Cid]
-    deletes: bool = False
+    dependencies: set[Cid]
+    has_deletions: bool = False
     alert: Alert | None = None
 
 
@@ -73,7 +73,7 @@ class Relay:
         self._env = env
         self._publisher = publisher
         self._enclosures = enclosures
-        self._subjects_by_input = defaultdict[Cid, set[Cid]](set)
+        self._subjects_by_dependency = defaultdict[Cid, set[Cid]](set)
         self._alerts: dict[Cid, Alert] = {}
 
     async def alerts(self) -> list[Alert]:
@@ -82,7 +82,7 @@ class Relay:
     async def run(self) -> None:
         """Keep planning the subjects that have changed. Other writes cost nothing here."""
         store = self._env.store
-        pause = 0.0
+        backoff = 0.0
         changed = store.changes.wakeup(Topic.CONVERSATIONS, Topic.PEOPLE, Topic.CONNECTIONS)
         planned_for = None
         unfinished = set[Cid]()
@@ -91,33 +91,35 @@ class Relay:
             queue = store.changes.touched
             view = self._publisher.people
             people = (view.opinions, view.circles, view.due, view.left, view.removed)
-            is_all = people != planned_for or len(queue) == MAX_TOUCHED
+            replan_all = people != planned_for or len(queue) == MAX_TOUCHED
             planned_for = people
             touched = {Cid(queue.popleft()) for _ in range(len(queue))}
-            subjects = unfinished.union(*(self._subjects_by_input.get(cid, ()) for cid in touched))
-            if is_all:
-                subjects.update(*self._subjects_by_input.values())
-                self._subjects_by_input.clear()
-            if is_all or touched:
-                subjects |= await store.read(partial(self._find_subjects, among=None if is_all else touched))
-            unfinished = await self._serve(subjects)
-            pause = min(2 * pause or _FIRST_RETRY_SECONDS, _LAST_RETRY_SECONDS) if unfinished else 0
-            if await changed.wait(pause or None, gather=GATHER_SECONDS):
-                pause = 0
+            subjects = unfinished.union(*(self._subjects_by_dependency.get(cid, ()) for cid in touched))
+            if replan_all:
+                subjects.update(*self._subjects_by_dependency.values())
+                self._subjects_by_dependency.clear()
+            if replan_all or touched:
+                subjects |= await store.read(
+                    partial(self._find_subjects, among=None if replan_all else touched)
+                )
+            unfinished = await self._process_subjects(subjects)
+            backoff = min(2 * backoff or _FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS) if unfinished else 0
+            if await changed.wait(backoff or None, gather=DEBOUNCE_SECONDS):
+                backoff = 0
 
-    async def _serve(self, subjects: Collection[Cid]) -> set[Cid]:
+    async def _process_subjects(self, subjects: Collection[Cid]) -> set[Cid]:
         """Write what some subjects need. Return those that have to be tried again."""
         store = self._env.store
         unfinished = set[Cid]()
         has_deleted = False
         for subject in sorted(subjects):
-            plan = await store.read(partial(self._plan, subject=subject))
-            for cid in plan.inputs:
-                self._subjects_by_input[cid].add(subject)
+            plan = await store.read(partial(self._plan_subject, subject=subject))
+            for cid in plan.dependencies:
+                self._subjects_by_dependency[cid].add(subject)
             self._alerts.pop(subject, None)
             if plan.alert:
                 self._alerts[subject] = plan.alert
-            has_deleted |= plan.deletes
+            has_deleted |= plan.has_deletions
             for write in plan.writes:
                 try:
                     await write()
@@ -142,82 +144,86 @@ class Relay:
             )
             among = [Cid(item) for (item,) in rows]
         subjects: set[Cid] = set()
-        is_marked = f"SELECT 1 FROM record WHERE item = ? AND {_HAS_OWN_MARK} LIMIT 1"  # noqa: S608
+        marked_query = f"SELECT 1 FROM record WHERE item = ? AND {_HAS_OWN_MARK} LIMIT 1"  # noqa: S608
         for item in among:
-            held = current_version(db, item) if owner_of(db, item) == me else None
-            if held and question_of(held.record):
+            current = current_version(db, item) if owner_of(db, item) == me else None
+            if current and question_of(current.record):
                 subjects.update(filter(None, (question_of(version.record) for version in versions(db, item))))
-            elif self._own_note(db, item) or db.execute(is_marked, (item, me)).fetchone():
+            elif self._find_own_note(db, item) or db.execute(marked_query, (item, me)).fetchone():
                 subjects.add(item)
         return subjects
 
-    def _own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
-        held = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
-        return held if held and (is_enclosure(held.record) or is_kept(held.record)) else None
+    def _find_own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+        current = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
+        return current if current and (is_enclosure(current.record) or is_kept(current.record)) else None
 
-    def _plan(self, db: sqlite3.Connection, subject: Cid) -> _RelayPlan:
-        if note := self._own_note(db, subject):
+    def _plan_subject(self, db: sqlite3.Connection, subject: Cid) -> _RelayPlan:
+        if note := self._find_own_note(db, subject):
             return self._plan_note(db, note)
         keys = self._env.keys
-        carried = read_carried(db, subject, keys.author)
-        duties = duties_of(carried, self._publisher.people, keys.device)
-        sides = (carried.question, *(passage.side for passage in carried.passages))
+        conversation = read_carried(db, subject, keys.author)
+        duties = duties_of(conversation, self._publisher.people, keys.device)
+        sides = (conversation.question, *(passage.side for passage in conversation.passages))
         return _RelayPlan(
-            [self._write_of(db, duty, subject) for duty in duties],
+            [self._prepare_write(db, duty, subject) for duty in duties],
             {side.item for side in sides} | originals_in(sides, keys.author),
-            deletes=any(isinstance(duty, Retract) for duty in duties),
+            has_deletions=any(isinstance(duty, Retract) for duty in duties),
         )
 
     def _plan_note(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
-        has_ended, inputs = self._enclosures.fate(db, note)
-        if not has_ended:
-            return _RelayPlan([], inputs)
+        is_obsolete, dependencies = self._enclosures.check_obsolete(db, note)
+        if not is_obsolete:
+            return _RelayPlan([], dependencies)
         view = self._publisher.people
         audience = note.record.audience or ""
         if may_write(view, audience):
-            return _RelayPlan([partial(self._enclosures.delete, note.record.item_id)], inputs, deletes=True)
+            return _RelayPlan(
+                [partial(self._enclosures.delete, note.record.item_id)], dependencies, has_deletions=True
+            )
         problem = (
             f"the note {body_of(note.record).title!r} was taken back, but your copy stays with"
             f" {readers_in_words(view, audience)}, since you can no longer write there"
         )
         hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
-        return _RelayPlan([], inputs, alert=Alert("kept-note-stays", problem, hint))
+        return _RelayPlan([], dependencies, alert=Alert("kept-note-stays", problem, hint))
 
-    def _write_of(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> Callable[[], Awaitable[object]]:
+    def _prepare_write(
+        self, db: sqlite3.Connection, duty: Duty, question: Cid
+    ) -> Callable[[], Awaitable[object]]:
         match duty:
             case Copy():
-                return partial(self._copy, duty, *self._copy_draft(db, duty, question))
+                return partial(self._commit_copy, duty, *self._draft_copy(db, duty, question))
             case Report():
                 draft = report_draft(duty, goes_on(state_of(db, duty.side.item)))
             case Forbid():
-                audience = self._audience_on(db, duty.side.item)
+                audience = self._remark_audience(db, duty.side.item)
                 draft = retraction_draft(audience, duty.name, extra=forbidding_fields(duty.original))
             case Retract():
                 draft = retraction_draft(duty.audience, duty.name)
         return partial(self._publisher.commit, [draft])
 
-    def _audience_on(self, db: sqlite3.Connection, item: Cid) -> str:
-        held = current_version(db, item)
-        if held is None:
+    def _remark_audience(self, db: sqlite3.Connection, item: Cid) -> str:
+        version = current_version(db, item)
+        if version is None:
             raise LookupError("a duty on an item that is not here")
-        return audience_of_remark(db, held, self._publisher.people)
+        return audience_of_remark(db, version, self._publisher.people)
 
-    def _copy_draft(
+    def _draft_copy(
         self, db: sqlite3.Connection, duty: Copy, question: Cid
     ) -> tuple[UnsignedRecord, Comment]:
         """Draft a copy. Its body still names the original's enclosure."""
         view = self._publisher.people
         original = duty.original
-        earlier = duty.earlier
+        earlier_copy = duty.earlier
         comment = original.comment
         version = original.record.id
-        speaker = own_name(view, original.author)
+        speaker = public_name(view, original.author)
         source = duty.source.version or original.record
-        words = clipped(with_public_ids(db, source, comment.text, original.author, view.me), ANSWER_BYTES)
+        text = clipped(with_public_ids(db, source, comment.text, original.author, view.me), ANSWER_BYTES)
         is_reply = duty.source.item == question
         body = Comment(
             duty.about,
-            speaker + (REPLIES if is_reply else ANSWERS) + words,
+            speaker + (REPLIES if is_reply else ANSWERS) + text,
             base=tuple(dict.fromkeys((original.name, version))),
             mark=PASSED_ON,
             speaker=speaker,
@@ -228,36 +234,37 @@ class Relay:
         )
         draft = UnsignedRecord(
             "comment",
-            self._audience_on(db, duty.target.item),
+            self._remark_audience(db, duty.target.item),
             duty.target.item,
-            tuple(dict.fromkeys((earlier.name, earlier.record.id))) if earlier else (),
-            after=earlier.record.time if earlier else 0,
+            tuple(dict.fromkeys((earlier_copy.name, earlier_copy.record.id))) if earlier_copy else (),
+            after=earlier_copy.record.time if earlier_copy else 0,
             in_transaction=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
             preconditions=[
                 goes_on(state_of(db, question)),
                 goes_on(state_of(db, duty.via)),
                 same_result(
-                    db, partial(_are_current, ids=(version, *([earlier.record.id] if earlier else ())))
+                    db,
+                    partial(_are_current, ids=(version, *([earlier_copy.record.id] if earlier_copy else ()))),
                 ),
             ],
         )
         return draft, body
 
-    async def _copy(self, duty: Copy, draft: UnsignedRecord, body: Comment) -> None:
-        made: list[SignedDraft] = []
+    async def _commit_copy(self, duty: Copy, draft: UnsignedRecord, body: Comment) -> None:
+        signed_drafts: list[SignedDraft] = []
         if original := body.encloses:
             note = duty.earlier.comment.encloses if duty.earlier else None
             if duty.earlier is None:
-                made = await self._enclosures.copy(
+                signed_drafts = await self._enclosures.sign_relayed_copy(
                     original, duty.original.author, duty.reader, duty.target.item
                 )
-                note = made[0].record.id if made else None
+                note = signed_drafts[0].record.id if signed_drafts else None
             address = f"(pkn:{cid_text(note)})" if note else " (not passed on)"
             text = body.text.replace(f"(pkn:{cid_text(original)})", address)
             body = replace(body, text=text, encloses=note)
         body = replace(body, for_readers=body.for_readers and body.encloses is not None)
-        await self._publisher.commit([*made, replace(draft, body=body)])
+        await self._publisher.commit([*signed_drafts, replace(draft, body=body)])
 
 
 def _are_current(db: sqlite3.Connection, ids: Collection[Cid]) -> bool:
-    return all((held := get(db, cid)) and held.shown for cid in ids)
+    return all((stored := get(db, cid)) and stored.shown for cid in ids)

@@ -27,7 +27,7 @@ from pkn_protocol.records.referrals import (
 )
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.finding.questions.records import own_name
+from pknd.finding.questions.public_names import public_name
 from pknd.finding.questions.relay import report_draft
 from pknd.finding.search.expert_search import ExpertSearch
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -48,8 +48,8 @@ from pknd.storage.store.records.conversations import read_passages, read_side
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import owner_of, state_of
 
-_SUGGESTED, _MAX_NOTES = 2, 3
-_FETCH_SECONDS = 5.0
+_MAX_SUGGESTED_PEOPLE, _MAX_NOTES = 2, 3
+_FETCH_TIMEOUT_SECONDS = 5.0
 
 
 class Referrals:
@@ -69,26 +69,26 @@ class Referrals:
         self._contents = contents
         self._expert_search = expert_search
 
-    def passing(self, db: sqlite3.Connection, held: StoredRecord) -> Passing | None:
+    def describe_passing(self, db: sqlite3.Connection, question: StoredRecord) -> Passing | None:
         """Describe where a question came from, or where it may go."""
-        view, record = self._publisher.people, held.record
-        if record.kind != "question" or not held.head:
+        view, record = self._publisher.people, question.record
+        if record.kind != "question" or not question.head:
             return None
         owner, relays = owner_of(db, record.item_id), body_of(record).relays
 
-        def answering(*, own: bool) -> list[Record]:
-            return [] if owner == view.me else self._expert_search.answering(db, held, own=own)
+        def find_notes(*, own: bool) -> list[Record]:
+            return [] if owner == view.me else self._expert_search.find_answering_notes(db, question, own=own)
 
-        def people(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
+        def as_contributors(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
             return tuple(Contributor(*named(view, key), own=False) for key in keys if key)
 
         notes, takes_notes = (
-            _matches(answering(own=True)[:_MAX_NOTES]),
+            _as_matching_notes(find_notes(own=True)[:_MAX_NOTES]),
             owner != view.me and owner in view.neighbours,
         )
         if (referral := referral_in(record)) is not None:
-            other = read_other_side(db, view, record, record.id)
-            problem = other.problem if other else ""
+            other_side = read_other_side(db, view, record, record.id)
+            problem = other_side.problem if other_side else ""
             return Passing(
                 asker=referral.asker,
                 readers=referral.readers,
@@ -96,25 +96,27 @@ class Referrals:
                 takes_notes=takes_notes and relays and not problem,
                 problem=problem,
             )
-        passed, best = self._passed(db, record.item_id), dict[AuthorId, Record]()
-        for note in answering(own=False):
-            if len(best) < _SUGGESTED and not any(
-                note.author in view.readers(audience) for audience in passed
+        referrals_by_audience, best_notes = self._own_referrals(db, record.item_id), dict[AuthorId, Record]()
+        for note in find_notes(own=False):
+            if len(best_notes) < _MAX_SUGGESTED_PEOPLE and not any(
+                note.author in view.readers(audience) for audience in referrals_by_audience
             ):
-                best.setdefault(note.author, note)
+                best_notes.setdefault(note.author, note)
         return Passing(
             may_pass_on(record, owner),
-            people(best),
-            people(map(only_member, passed)),
-            because=_matches(best.values()),
+            as_contributors(best_notes),
+            as_contributors(map(only_member, referrals_by_audience)),
+            because=_as_matching_notes(best_notes.values()),
             notes=notes,
             takes_notes=takes_notes,
             to_teams=relays,
-            passed_to_teams=tuple(audience_label(view, audience) for audience in passed if name_in(audience)),
-            disclosure=self._disclosure(owner) if may_pass_on(record, owner) else "",
+            passed_to_teams=tuple(
+                audience_label(view, audience) for audience in referrals_by_audience if name_in(audience)
+            ),
+            disclosure=self._disclosure_notice(owner) if may_pass_on(record, owner) else "",
         )
 
-    def _disclosure(self, asker: AuthorId | None) -> str:
+    def _disclosure_notice(self, asker: AuthorId | None) -> str:
         view = self._publisher.people
         if asker is None or view.steps.get(asker) != 1:
             return ""
@@ -123,12 +125,12 @@ class Referrals:
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
         store, view = self._env.store, self._publisher.people
-        held, state = await store.read(lambda db: find_with_state(db, ref))
-        record, owner = held.record, state.owner
-        is_asked = record.kind == "question" and owner != view.me
-        if not (request.onward or (is_asked and record.audience)):
+        stored, state = await store.read(lambda db: find_with_state(db, ref))
+        record, owner = stored.record, state.owner
+        is_others_question = record.kind == "question" and owner != view.me
+        if not (request.onward or (is_others_question and record.audience)):
             return await self._remarks.share(ref, request)
-        if not is_asked or not held.head:
+        if not is_others_question or not stored.head:
             raise DomainError(ErrorCode.CONFLICT, "only another person's current question can be passed on")
         if referral_in(record):
             message = "this question was passed on to you, and pkn passes a question on only once"
@@ -144,26 +146,28 @@ class Referrals:
         if is_team and not body_of(record).relays:
             message = "the person who asks has not allowed passing this question on to a team"
             raise DomainError(ErrorCode.CONFLICT, message, "name one of its members")
-        passed = await store.read(lambda db: self._passed(db, record.item_id))
-        if audience in passed:
-            if (referral := await store.read(lambda db: state_of(db, passed[audience].item_id))).is_trashed:
+        referrals_by_audience = await store.read(lambda db: self._own_referrals(db, record.item_id))
+        if audience in referrals_by_audience:
+            if (
+                referral := await store.read(lambda db: state_of(db, referrals_by_audience[audience].item_id))
+            ).is_trashed:
                 step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(referral.item)})
                 raise DomainError(
                     ErrorCode.CONFLICT, "you have passed it on there, and it is in the trash", step
                 )
-            return self._remarks.told(passed[audience], held, unchanged=True)
-        if len(passed) >= MAX_RECIPIENTS:
+            return self._remarks.told(referrals_by_audience[audience], stored, unchanged=True)
+        if len(referrals_by_audience) >= MAX_RECIPIENTS:
             message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
             raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
         if body_of(record).payload is not None:
-            await self._contents.need(held, _FETCH_SECONDS)
-        draft = await asyncio.to_thread(self._draft, held, audience, request.note)
-        [made] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
-        disclosure = self._disclosure(owner)
+            await self._contents.need(stored, _FETCH_TIMEOUT_SECONDS)
+        draft = await asyncio.to_thread(self._draft_referral, stored, audience, request.note)
+        [signed_draft] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
+        disclosure = self._disclosure_notice(owner)
         readers = circle_of_one(owner) if owner and disclosure else PRIVATE
-        report = Report(Side(record.item_id, record), REFERRED, readers, (made.record.id, record.id))
-        await self._publisher.commit([made, report_draft(report)])
-        remark = self._remarks.told(made.record, held)
+        report = Report(Side(record.item_id, record), REFERRED, readers, (signed_draft.record.id, record.id))
+        await self._publisher.commit([signed_draft, report_draft(report)])
+        remark = self._remarks.told(signed_draft.record, stored)
         notices = (
             [f"{view.name(owner)[0]} sees that you passed it on, but not to whom"]
             if owner and disclosure
@@ -171,13 +175,13 @@ class Referrals:
         )
         return replace(remark, warnings=(*notices, *remark.warnings))
 
-    def _draft(self, held: StoredRecord, audience: str, note: str) -> UnsignedVersion:
-        store, record, item = self._env.store, held.record, body_of(held.record)
+    def _draft_referral(self, question: StoredRecord, audience: str, note: str) -> UnsignedVersion:
+        store, record, item = self._env.store, question.record, body_of(question.record)
         note = note and checked_text(without_petnames(self._publisher.people, note), "note")
         check_secret(note, audience)
-        words = store.read_now(lambda db: read_text(db, store.files, held, most=SHOWN_TEXT_BYTES))
-        quoted = "".join(f"> {line}\n" for line in (words or item.title).splitlines())
-        asker = own_name(self._publisher.people, record.author)
+        text = store.read_now(lambda db: read_text(db, store.files, question, most=SHOWN_TEXT_BYTES))
+        quoted = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
+        asker = public_name(self._publisher.people, record.author)
         parsed = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
         return UnsignedVersion(
             replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
@@ -190,7 +194,7 @@ class Referrals:
             relays=True,
         )
 
-    def _passed(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
+    def _own_referrals(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
         """Map each audience to the user's referral of a question."""
         me, side = self._env.keys.author, read_side(db, question)
         referrals = (passage.side for passage in read_passages(db, side, me) if tie_of(side, passage, me))
@@ -201,7 +205,7 @@ class Referrals:
         }
 
 
-def _matches(notes: Iterable[Record]) -> tuple[MatchingNote, ...]:
+def _as_matching_notes(notes: Iterable[Record]) -> tuple[MatchingNote, ...]:
     return tuple(
         MatchingNote(cid_text(note.item_id), body_of(note).title, did_key(note.author)) for note in notes
     )

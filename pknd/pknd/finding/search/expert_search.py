@@ -21,14 +21,14 @@ from pkn_protocol.search.experts import RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pkn_protocol.text.languages import guess_language
+from pknd.finding.search.matching.answer_candidates import find_answering_notes, find_similar_solved
 from pknd.finding.search.matching.answering import shows_knowledge
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.matcher import Matcher, Matchers
-from pknd.finding.search.matching.may_answer import answering_notes, solved_like
-from pknd.finding.search.matching.query_filters import interpret_request
+from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
+from pknd.finding.search.matching.query_filters import parse_request
 from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.matching.texts import Texts, once_read
-from pknd.finding.search.meaning.service import Meaning
+from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
+from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.references import find_item
@@ -44,14 +44,14 @@ from pknd.storage.store.records.places import folder_moves, place_of
 from pknd.storage.store.records.states import owner_of
 
 if TYPE_CHECKING:
-    from pknd.finding.search.meaning.ranking import Question
+    from pknd.finding.search.meaning.ranking import QueryEmbedding
 
-MATCHES = 200
+MAX_RANKED_MATCHES = 200
 """Number of top matches on a subject whose authors are ranked as experts."""
-SHOWN_ITEMS = 3
-_FAR_QUESTIONS = 10
+MAX_ITEMS_PER_EXPERT = 3
+_MAX_FAR_QUESTIONS_PER_DAY = 10
 """Questions a day that may become news, from all people behind one voucher."""
-_OWN_VERSIONS = 4
+_SPARE_FOR_OWN_VERSIONS = 4
 
 
 class ExpertSearch:
@@ -61,18 +61,22 @@ class ExpertSearch:
         config: ConfigFile,
         people: CurrentView,
         holders: Callable[[], Holders],
-        meaning: Meaning,
-        recent: RecentHits,
-        matchers: Matchers,
+        meaning: MeaningSearch,
+        recent_hits: RecentHits,
+        matchers: MatcherFactory,
     ) -> None:
         self._meaning = meaning
         self._env = env
         self._people = people
         self._holders = holders
         self._config = config
-        self._recent, self._matchers, self._texts = recent, matchers, Texts(env.store.files)
+        self._recent_hits, self._matchers, self._texts = (
+            recent_hits,
+            matchers,
+            ItemTextReader(env.store.files),
+        )
 
-    async def who(self, request: WhoRequest) -> Experts:
+    async def find_experts(self, request: WhoRequest) -> Experts:
         """Find the people who published on the subject of a query.
 
         Raises:
@@ -80,80 +84,85 @@ class ExpertSearch:
         """
         if request.question:
             lang = guess_language(request.query, self._config.config.lang)
-            question, problem = await self._meaning.typed_question(request.query, lang), ""
+            question, problem = await self._meaning.embed_question(request.query, lang), ""
         else:
-            question, problem = await self._meaning.question(request.query)
+            question, problem = await self._meaning.embed_query(request.query)
         view, holders = self._people.view, self._holders()
         audience = find_audience(view, request.audience or PUBLIC)
         readers = None if audience == PUBLIC else view.readers(audience)
 
-        def matches(db: sqlite3.Connection) -> tuple[Sequence[LocalHit], tuple[Suggestion, ...]]:
+        def find_hits(db: sqlite3.Connection) -> tuple[Sequence[LocalHit], tuple[Suggestion, ...]]:
             if request.question:
                 people = view.neighbours - {view.me} if readers is None else readers
-                wanted, lang = Filter(now=self._env.now()), self._config.config.lang
-                hits = answering_notes(
+                item_filter, lang = Filter(now=self._env.now()), self._config.config.lang
+                hits = find_answering_notes(
                     db,
-                    self._index(db),
+                    self._index_reader(db),
                     request.query,
                     lang,
-                    wanted,
-                    lambda note: bool(people & _writers(db, note, view)),
+                    item_filter,
+                    lambda note: bool(people & _credited_writers(db, note, view)),
                     question,
                 )
                 return hits, ()
             # A correction may be a word of a private note.
-            asked = QueryRequest(request.query, limit=MATCHES, as_typed=not request.private)
-            matcher = self._matcher(db, view)
-            parsed_query, wanted = interpret_request(
-                matcher, view, asked, self._env.now(), self._recent.names
+            query_request = QueryRequest(
+                request.query, limit=MAX_RANKED_MATCHES, as_typed=not request.private
             )
-            found = matcher.match(
-                parsed_query, replace(wanted, private=request.private), MATCHES, question=question
+            matcher = self._build_matcher(db, view)
+            parsed_query, item_filter = parse_request(
+                matcher, view, query_request, self._env.now(), self._recent_hits.claimed_names
             )
-            return found.hits, parsed_query.corrected
+            result = matcher.match(
+                parsed_query,
+                replace(item_filter, private=request.private),
+                MAX_RANKED_MATCHES,
+                embedding=question,
+            )
+            return result.hits, parsed_query.corrections
 
         def work(db: sqlite3.Connection) -> Experts:
-            hits, corrected = matches(db)
-            held = {hit.held.record.id: hit.held for hit in hits}
+            hits, corrected = find_hits(db)
+            versions = {hit.stored.record.id: hit.stored for hit in hits}
             ranked = [
                 person
                 for person in _rank_people(db, hits, view)
                 if readers is None or person.author in readers
             ]
             people = tuple(
-                _expert(db, person.author, person.score, person.items, held, view, holders)
+                _describe_expert(db, person.author, person.score, person.items, versions, view, holders)
                 for person in ranked[: request.limit]
             )
             return Experts(request.query, people, corrected if ranked else (), problem)
 
         return await self._env.store.read(work)
 
-    async def solved_like(self, request: SolvedRequest) -> Related:
+    async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that are like a new one."""
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Related:
-            found = solved_like(
-                db, self._index(db), request.question, self._config.config.lang, self._env.now(), view
+            questions = find_similar_solved(
+                db, self._index_reader(db), request.question, self._config.config.lang, self._env.now(), view
             )
-            return Related(tuple(summary_of(db, held, view, holders) for held in found))
+            return Related(tuple(summary_of(db, question, view, holders) for question in questions))
 
         return await self._env.store.read(work)
 
-    async def sendable(self, items: Sequence[ItemSummary]) -> list[ItemSummary]:
+    async def filter_sendable(self, items: Sequence[ItemSummary]) -> list[ItemSummary]:
         """Keep the items whose text the user could send as an answer."""
         me = self._people.view.me
 
         def is_sendable(db: sqlite3.Connection, item: ItemSummary) -> bool:
-            held = get(db, parse_cid(item.id))
+            version = get(db, parse_cid(item.id))
             is_picture = (item.media_type or "").startswith("image/")
-            if held is None or is_picture or not shows_knowledge(held.record):
+            if version is None or is_picture or not shows_knowledge(version.record):
                 return False
-            return is_own_work(db, held.record.item_id, me)
+            return is_own_work(db, version.record.item_id, me)
 
         return await self._env.store.read(lambda db: [item for item in items if is_sendable(db, item)])
 
-    async def related(self, ref: str, *, limit: int) -> Related:
+    async def find_related(self, ref: str, *, limit: int) -> Related:
         """Find items similar to the item `ref`, by its most distinctive words and its meaning.
 
         Raises:
@@ -162,24 +171,31 @@ class ExpertSearch:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Related:
-            found = self.related_to(db, find_item(db, ref), limit)
-            return Related(tuple(summary_of(db, held, view, holders) for held in found))
+            similar = self.find_similar_items(db, find_item(db, ref), limit)
+            return Related(tuple(summary_of(db, version, view, holders) for version in similar))
 
         return await self._env.store.read(work)
 
-    def related_to(self, db: sqlite3.Connection, held: StoredRecord, limit: int) -> list[StoredRecord]:
-        """Find items similar to `held`, the most similar first. Attachments are left out."""
+    def find_similar_items(
+        self, db: sqlite3.Connection, stored: StoredRecord, limit: int
+    ) -> list[StoredRecord]:
+        """Find items similar to `stored`, the most similar first. Attachments are left out."""
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
-        matcher = replace(self._matcher(db, self._people.view), weights=weights)
-        hits = self._like(matcher, held, limit + _OWN_VERSIONS, self._meaning.like(db, held.rowid))
+        matcher = replace(self._build_matcher(db, self._people.view), weights=weights)
+        hits = self._search_similar(
+            matcher,
+            stored,
+            limit + _SPARE_FOR_OWN_VERSIONS,
+            self._meaning.embedding_of_item(db, stored.rowid),
+        )
         others: dict[Cid, StoredRecord] = {}
         for hit in hits:
-            others.setdefault(hit.held.record.item_id, hit.held)
-        others.pop(held.record.item_id, None)
-        places = ((one, place_of(db, item)) for item, one in others.items())
-        return [one for one, place in places if not (place and place.is_attached)][:limit]
+            others.setdefault(hit.stored.record.item_id, hit.stored)
+        others.pop(stored.record.item_id, None)
+        places = ((version, place_of(db, item)) for item, version in others.items())
+        return [version for version, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         """Tell whether a question is news: it is meant for the user, or they may answer it or pass it on."""
@@ -187,20 +203,26 @@ class ExpertSearch:
         is_close = view.distance(record.author, record.audience) == 1 or view.steps.get(record.author) == 1
         if is_close and (body_of(record).onward or referral_in(record) or only_member(record.audience or "")):
             return True
-        if not is_close and _asked_before(db, question, view) >= _FAR_QUESTIONS:
+        if not is_close and _count_recent_questions(db, question, view) >= _MAX_FAR_QUESTIONS_PER_DAY:
             return False
         # A question in other words than the user's notes misses the threshold, and should still reach them.
-        ranked = _rank_people(db, self._like(self._matcher(db, view), question, MATCHES), view)
+        ranked = _rank_people(
+            db, self._search_similar(self._build_matcher(db, view), question, MAX_RANKED_MATCHES), view
+        )
         if may_know(ranked, view.me, record.author):
             return True
-        if self._meaning_of(db, question) and self.answering(db, question, own=True):
+        if self._embedded_question(db, question) and self.find_answering_notes(db, question, own=True):
             return True
         # A friend of a friend may trouble only the experts themselves.
         return (
-            is_close and may_pass_on(record, record.author) and bool(self.answering(db, question, own=False))
+            is_close
+            and may_pass_on(record, record.author)
+            and bool(self.find_answering_notes(db, question, own=False))
         )
 
-    def answering(self, db: sqlite3.Connection, question: StoredRecord, *, own: bool) -> list[Record]:
+    def find_answering_notes(
+        self, db: sqlite3.Connection, question: StoredRecord, *, own: bool
+    ) -> list[Record]:
         """List the notes that may answer a question, the best first.
 
         They are the user's `own` that they could send, or else by friends and colleagues outside the
@@ -214,43 +236,48 @@ class ExpertSearch:
             if own:
                 is_text = note.record.kind in ("note", "page")
                 return note.record if is_text and is_own_work(db, note.record.item_id, view.me) else None
-            written = (folder_moves(db, note.record.id)[-1], get(db, note.record.item_id))
-            return next((held.record for held in written if held and held.record.author in people), None)
+            candidates = (folder_moves(db, note.record.id)[-1], get(db, note.record.item_id))
+            return next(
+                (version.record for version in candidates if version and version.record.author in people),
+                None,
+            )
 
         if not people:
             return []
-        wanted = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
-        hits = answering_notes(
+        item_filter = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
+        hits = find_answering_notes(
             db,
-            self._index(db),
+            self._index_reader(db),
             item.title,
             analysed_as(item),
-            wanted,
+            item_filter,
             lambda note: bool(version_of(note)),
-            self._meaning_of(db, question),
+            self._embedded_question(db, question),
         )
-        return [version for hit in hits if (version := version_of(hit.held))]
+        return [version for hit in hits if (version := version_of(hit.stored))]
 
-    def _meaning_of(self, db: sqlite3.Connection, question: StoredRecord) -> Question | None:
-        return self._meaning.stored_question(db, question.rowid, analysed_as(body_of(question.record)))
+    def _embedded_question(self, db: sqlite3.Connection, question: StoredRecord) -> QueryEmbedding | None:
+        return self._meaning.embedding_of_question(db, question.rowid, analysed_as(body_of(question.record)))
 
-    def _index(self, db: sqlite3.Connection) -> IndexReader:
-        return self._matchers.without_leads.index(db, self._people.view)
+    def _index_reader(self, db: sqlite3.Connection) -> IndexReader:
+        return self._matchers.hidden_leads.index_without_leads(db, self._people.view)
 
-    def _matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
-        return self._matchers.for_user(db, view, self._config.config, once_read(self._texts.of))
+    def _build_matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
+        return self._matchers.for_user(
+            db, view, self._config.config, cached_text_loader(self._texts.read_text)
+        )
 
-    def _like(
-        self, matcher: Matcher, held: StoredRecord, limit: int, question: Question | None = None
+    def _search_similar(
+        self, matcher: Matcher, stored: StoredRecord, limit: int, question: QueryEmbedding | None = None
     ) -> Sequence[LocalHit]:
         """Search by the most distinctive stems of an item."""
-        index, classes = matcher.index, terms_of(held.record).classes
+        index, classes = matcher.index, terms_of(stored.record).classes
         frequencies = {stem: index.frequency([stem], public_only=False) for stem in classes}
         query = query_of_stems(telling_stems(classes, frequencies, index.totals().documents))
         if not query.terms and question is None:
             return []
-        wanted = Filter(now=self._env.now())
-        return matcher.match(ParsedQuery(query), wanted, limit, rescore=False, question=question).hits
+        item_filter = Filter(now=self._env.now())
+        return matcher.match(ParsedQuery(query), item_filter, limit, rescore=False, embedding=question).hits
 
 
 def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleView) -> list[RankedExpert]:
@@ -258,12 +285,12 @@ def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleV
     # A page with several current versions counts once for each writer, by its best one.
     best: dict[tuple[AuthorId, Cid], LocalHit] = {}
     for hit in hits:
-        for writer in _writers(db, hit.held, view) if shows_knowledge(hit.held.record) else ():
-            best.setdefault((writer, hit.held.record.item_id), hit)
-    return experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
+        for writer in _credited_writers(db, hit.stored, view) if shows_knowledge(hit.stored.record) else ():
+            best.setdefault((writer, hit.stored.record.item_id), hit)
+    return experts((writer, hit.stored.record.id, hit.rank.score) for (writer, _), hit in best.items())
 
 
-def _asked_before(db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> int:
+def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> int:
     """Count the questions that came in the day before this one, from behind the same voucher."""
     query = "SELECT author FROM record WHERE kind = 'question' AND id = item AND received > ? AND +rowid < ?"
     voucher = view.introducers.get(question.record.author)
@@ -271,23 +298,27 @@ def _asked_before(db: sqlite3.Connection, question: StoredRecord, view: PeopleVi
     return sum(view.introducers.get(author) == voucher for (author,) in rows)
 
 
-def _writers(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> set[AuthorId]:
+def _credited_writers(db: sqlite3.Connection, version: StoredRecord, view: PeopleView) -> set[AuthorId]:
     """Return an item's owner and the person who last changed its text. A move is not such a change."""
-    record = held.record
+    record = version.record
     if not record.replaces:
         return {record.author}
     people = (owner_of(db, record.item_id), folder_moves(db, record.id)[-1].record.author)
     # The rank is that of the version's author, and must not lift a stranger.
-    near = {one for one in people if one is not None and (one == record.author or one in view.neighbours)}
+    near = {
+        person
+        for person in people
+        if person is not None and (person == record.author or person in view.neighbours)
+    }
     return near or {record.author}
 
 
-def _expert(
+def _describe_expert(
     db: sqlite3.Connection,
     author: AuthorId,
     score: float,
     items: tuple[Cid, ...],
-    held: dict[Cid, StoredRecord],
+    versions: dict[Cid, StoredRecord],
     view: PeopleView,
     holders: Holders,
 ) -> Expert:
@@ -304,8 +335,8 @@ def _expert(
         score=score,
         matching=len(items),
         items=tuple(
-            summary_of(db, held[item], view, holders)
-            for item in items[:SHOWN_ITEMS]
-            if isinstance(held[item].record.body, Item)
+            summary_of(db, versions[item], view, holders)
+            for item in items[:MAX_ITEMS_PER_EXPERT]
+            if isinstance(versions[item].record.body, Item)
         ),
     )

@@ -16,8 +16,8 @@ from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
 from pkn_protocol.values import value_class
-from pknd.finding.search.second_try import final_result
 from pknd.finding.search.service import Queries
+from pknd.finding.search.unquoted_retry import final_result
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.saved_files import note_saved

@@ -125,7 +125,7 @@ class FeedService:
 
     async def feeds(self) -> Feeds:
         """List the feeds by title."""
-        await self._news.caught_up()
+        await self._news.wait_until_caught_up()
 
         def work(db: sqlite3.Connection) -> Feeds:
             counts = entry_counts(db)
@@ -134,7 +134,7 @@ class FeedService:
         return await self._env.store.read(work)
 
     async def entries(self, wanted: EntryFilter) -> Entries:
-        await self._news.caught_up()
+        await self._news.wait_until_caught_up()
         summary = self._news.summary_reader()
 
         def work(db: sqlite3.Connection) -> Entries:
@@ -295,7 +295,7 @@ class FeedService:
         return found
 
     async def _told(self, feed: StoredFeed) -> Feed:
-        await self._news.caught_up()
+        await self._news.wait_until_caught_up()
         counts = await self._env.store.read(entry_counts)
         return self._shape(feed, counts)
 

@@ -146,9 +146,9 @@ async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tm
         assert re.search("weekly((?!<button).)*<button[^>]*>Keep Ben’s", shown, re.DOTALL)
         assert "delete the marks" in (await anns.get(f"/items/{page}/edit"))[1]
         assert len(await hits(ann, "bake")) == 1
-        assert {one.matching for one in (await ann.finding.expert_search.who(WhoRequest("bake"))).people} == {
-            1
-        }
+        assert {
+            one.matching for one in (await ann.finding.expert_search.find_experts(WhoRequest("bake"))).people
+        } == {1}
         [note] = (await exported(ann, tmp_path / "out")).notes
         assert "2 places" in note.note and "=======" in (tmp_path / "out" / "Rye.md").read_text()
 

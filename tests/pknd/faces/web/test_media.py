@@ -58,7 +58,7 @@ async def test_no_file_waits_for_a_pdf_that_is_being_indexed(anna: Inside, tmp_p
         db.execute("INSERT INTO unread_document (doc) SELECT doc FROM document")
 
     await anna.env.store.write(index_again)
-    reader = anna.daemon.finding.index_media
+    reader = anna.daemon.finding.index_media_reader
     await until("the PDF to be read", lambda: reader.process is not None)
     assert reader.process is not None
     os.kill(reader.process, signal.SIGSTOP)

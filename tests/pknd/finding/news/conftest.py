@@ -18,11 +18,11 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.news.gatherer import Gatherer
+from pknd.finding.news.collector import NewsCollector
 from pknd.finding.news.service import NewsFeed
 from pknd.finding.search.expert_search import ExpertSearch
-from pknd.finding.search.matching.matcher import Matchers
-from pknd.finding.search.meaning.service import Meaning
+from pknd.finding.search.matching.matcher import MatcherFactory
+from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.reading.summaries import Holders
 from pknd.social.people.founding_records import founding_records
@@ -57,11 +57,11 @@ class Reader:
         def holders() -> Holders:
             return Holders("", {})
 
-        meaning = Meaning(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
+        meaning = MeaningSearch(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
         expert_search = ExpertSearch(
-            self.env, config, self, holders, meaning, RecentHits(), matchers := Matchers()
+            self.env, config, self, holders, meaning, RecentHits(), matchers := MatcherFactory()
         )
-        self.gatherer = Gatherer(self.env, self, holders, expert_search.may_know, matchers)
+        self.gatherer = NewsCollector(self.env, self, holders, expert_search.may_know, matchers)
         self.news = NewsFeed(self.env, self, self.gatherer, holders)
         self._running = None
 

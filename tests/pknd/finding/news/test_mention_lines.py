@@ -42,7 +42,7 @@ async def test_the_line_follows_edits_erasures_and_rights(tmp_path, seen):
         await anna.daemon.social.circles.new("board", CircleRequest(team=CIRCLE))
         items = [await page(anna, "# Pay\n\n@Ben gets a raise"), await page(anna, "# Door\n\n@Ben knows it")]
         for item in items if seen else ():
-            await ben.daemon.finding.news.opened(item)
+            await ben.daemon.finding.news.mark_item_seen(item)
         await change(anna, items[1], "knows it", "knows qqsesame7 well")
         await settle()
         assert "“@Ben knows qqsesame7 well”" in (await browser.get("/inbox"))[1]

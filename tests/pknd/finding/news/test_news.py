@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Item, Rating, Record, Retraction
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.finding.news.gatherer import MATCHES_WAITING, MAX_WATCHERS
+from pknd.finding.news.collector import MATCH_QUEUE_SIZE, MAX_WATCHERS
 from pknd.storage.store.news import unread as store_news
 from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.removal import remove_records
@@ -57,7 +57,7 @@ async def test_a_join_is_no_news_and_hides_none(reader: Reader, anna: Person, br
         for one in (anna, bruno)
     ]
     await reader.takes(mine, edits[0])
-    await reader.news.seen((await reader.news.news(limit=9, bundled=False)).upto)
+    await reader.news.mark_seen((await reader.news.news(limit=9, bundled=False)).upto)
     join = anna.record(
         "page", Item("Both", joined=True), time=NOW + 2, item=mine.id, replaces=tuple(one.id for one in edits)
     )
@@ -89,7 +89,7 @@ async def test_comments_on_what_is_mine_or_what_i_took_part_in_are_news(
     mine, theirs, other = reader.item("Tides"), anna.note("Keels"), anna.note("Leeway")
     await reader.takes(mine, theirs, other)
     await reader.takes(reader.record("rating", Rating(theirs.id, 4), item=theirs.id))
-    await reader.news.seen((await reader.news.news(limit=9, bundled=False)).upto)
+    await reader.news.mark_seen((await reader.news.news(limit=9, bundled=False)).upto)
 
     def said(person: Person, text: str, about: Record) -> Record:
         return person.record("comment", Comment(about.id, text), item=about.item_id)
@@ -127,7 +127,7 @@ async def test_a_cutting_of_what_is_mine_is_news_and_one_by_a_stranger_is_not(
     mine, theirs = reader.item("Tides"), anna.note("Keels")
     later = reader.item("Tides, again", item=mine.id, replaces=(mine.id,))
     await reader.takes(mine, later, theirs)
-    await reader.news.seen((await reader.news.news(limit=9, bundled=False)).upto)
+    await reader.news.mark_seen((await reader.news.news(limit=9, bundled=False)).upto)
 
     def cut(person: Person, title: str, origin: Cid) -> Record:
         return person.record("note", Item(title, lang="en", derived_from=origin))
@@ -151,7 +151,7 @@ async def test_who_is_trusted_decides_when_it_comes_and_when_it_is_shown(
     reader: Reader, anna: Person, bruno: Person
 ) -> None:
     reader.look()
-    await reader.news.save("tides", WatchRequest("tides"))
+    await reader.news.save_question("tides", WatchRequest("tides"))
     await reader.takes(anna.note("Before"))
     assert await reader.told() == []
     await reader.trusts(anna, bruno)
@@ -190,7 +190,7 @@ async def test_what_was_not_looked_at_before_a_crash_is_looked_at_after_it(
     reader.look()
     assert await reader.told() == [("published", "Keels")]
     news = await reader.news.news(limit=9, bundled=True)
-    await reader.news.seen(news.upto)
+    await reader.news.mark_seen(news.upto)
     await reader.stop()
     reader.restart()
     reader.look()
@@ -203,7 +203,7 @@ async def test_a_row_that_was_given_before_is_news_as_any_other(reader: Reader, 
     first, second = anna.note("Keels"), anna.note("Leeway")
     await reader.takes(first)
     news = await reader.news.news(limit=9, bundled=True)
-    await reader.news.seen(news.upto)
+    await reader.news.mark_seen(news.upto)
 
     def row(db: sqlite3.Connection) -> int:
         held = get(db, first.id)
@@ -225,19 +225,19 @@ async def test_what_comes_while_news_are_shown_stays_unseen(reader: Reader, anna
     shown = await reader.news.news(limit=9, bundled=True)
     await reader.takes(anna.note("Leeway", time=NOW + 1))
     assert titles(await reader.told()) == ["Leeway", "Keels"]
-    seen = await reader.news.seen(shown.upto)
+    seen = await reader.news.mark_seen(shown.upto)
     assert seen.total == 1
     assert titles(await reader.told()) == ["Leeway"]
 
 
 async def test_what_lies_ahead_is_told_when_its_time_has_come(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
-    await reader.news.save("keels", WatchRequest("keels"))
+    await reader.news.save_question("keels", WatchRequest("keels"))
     reader.look()
     await reader.takes(anna.note("Keels", time=NOW + HOUR), anna.note("Now"))
     news = await reader.news.news(limit=9, bundled=True)
     assert told(news) == [("published", "Now")]
-    await reader.news.seen(news.upto)
+    await reader.news.mark_seen(news.upto)
     assert await reader.told() == []
     reader.now = NOW + HOUR
     assert await reader.told() == [("match", "Keels")]
@@ -252,7 +252,7 @@ async def test_all_versions_that_come_at_once_are_one_item(reader: Reader, anna:
     await reader.takes(second, first)
     [line] = (await reader.news.news(limit=9, bundled=True)).lines
     assert (line.item.title, line.changed) == ("Keels, again", False)
-    await reader.news.seen(99)
+    await reader.news.mark_seen(99)
     await reader.takes(anna.note("Thirdly", time=NOW + 2, item=first.id, replaces=(second.id,)))
     [line] = (await reader.news.news(limit=9, bundled=True)).lines
     assert (line.item.title, line.changed) == ("Thirdly", True)
@@ -316,14 +316,14 @@ async def test_a_saved_question_looks_at_nothing_that_was_there_before_it(
     reader.look()
     await reader.takes(anna.note("Old keels"))
     assert await reader.told() == []
-    await reader.news.save("keels", WatchRequest("keels"))
+    await reader.news.save_question("keels", WatchRequest("keels"))
     reader.restart()
     reader.look()
     await reader.takes(anna.note("New keels"))
     assert await reader.told() == [("match", "New keels")]
-    [watch] = (await reader.news.watches()).watches
+    [watch] = (await reader.news.list_watches()).watches
     assert (watch.name, watch.new) == ("keels", 1)
-    await reader.news.remove("KEELS")
+    await reader.news.remove_question("KEELS")
     assert await reader.told() == []
 
 
@@ -336,7 +336,7 @@ async def test_one_item_may_match_several_saved_questions(reader: Reader, anna: 
         ("c", "-keels leeway"),
         ("d", 'author:"Anna" keels'),
     ):
-        await reader.news.save(name, WatchRequest(query))
+        await reader.news.save_question(name, WatchRequest(query))
     reader.look()
     await reader.takes(anna.note("Keels", tags=("Boats/racing",)), reader.item("Keels of mine"))
     lines = (await reader.news.news(limit=9, bundled=True)).lines
@@ -349,7 +349,7 @@ async def test_one_item_may_match_several_saved_questions(reader: Reader, anna: 
 async def test_sketches_that_are_not_believed_match_nothing(reader: Reader, anna: Person) -> None:
     await reader.env.store.write(lambda db: DOUBTED_AUTHOR.of(anna.author).put(db, b"x"))
     await reader.trusts(anna)
-    await reader.news.save("keels", WatchRequest("keels"))
+    await reader.news.save_question("keels", WatchRequest("keels"))
     reader.look()
     lying = anna.note("Keels")
     await reader.takes(lying)
@@ -360,15 +360,18 @@ async def test_sketches_that_are_not_believed_match_nothing(reader: Reader, anna
 @pytest.mark.slow
 async def test_who_does_not_read_is_told_how_many_matches_there_were(reader: Reader, anna: Person) -> None:
     reader.look()
-    async with asyncio.timeout(SECONDS), aclosing(reader.news.watch(WatchRequest("keels"))) as matches:
+    async with (
+        asyncio.timeout(SECONDS),
+        aclosing(reader.news.stream_matches(WatchRequest("keels"))) as matches,
+    ):
         assert await anext(matches) is None
-        for start in range(0, MATCHES_WAITING + 100, 50):
+        for start in range(0, MATCH_QUEUE_SIZE + 100, 50):
             await reader.takes(*(anna.note(f"Keels {start + n}", time=NOW + start + n) for n in range(50)))
-        await reader.gatherer.caught_up(seconds=SECONDS)
-        read = [await anext(matches) for _ in range(MATCHES_WAITING)]
+        await reader.gatherer.wait_until_caught_up(seconds=SECONDS)
+        read = [await anext(matches) for _ in range(MATCH_QUEUE_SIZE)]
         assert all(isinstance(match, WatchMatch) for match in read)
-        total = -(-(MATCHES_WAITING + 100) // 50) * 50
-        assert await anext(matches) == total - MATCHES_WAITING
+        total = -(-(MATCH_QUEUE_SIZE + 100) // 50) * 50
+        assert await anext(matches) == total - MATCH_QUEUE_SIZE
         await reader.takes(anna.note("Keels at last", time=NOW + 1000))
         last = await anext(matches)
         assert isinstance(last, WatchMatch) and last.title == "Keels at last"
@@ -377,14 +380,14 @@ async def test_who_does_not_read_is_told_how_many_matches_there_were(reader: Rea
 @pytest.mark.slow
 async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Reader) -> None:
     reader.look()
-    streams = [reader.news.watch(WatchRequest("keels")) for _ in range(MAX_WATCHERS)]
+    streams = [reader.news.stream_matches(WatchRequest("keels")) for _ in range(MAX_WATCHERS)]
     for stream in streams:
         await anext(stream)
     with pytest.raises(DomainError, match=f"{MAX_WATCHERS} questions are being watched") as refused:
-        await anext(reader.news.watch(WatchRequest("keels")))
+        await anext(reader.news.stream_matches(WatchRequest("keels")))
     assert refused.value.code == ErrorCode.TOO_MANY and "--save" in in_words(refused.value.hint)
     await streams[0].aclose()
-    again = reader.news.watch(WatchRequest("keels"))
+    again = reader.news.stream_matches(WatchRequest("keels"))
     assert await anext(again) is None
     for stream in [*streams[1:], again]:
         await stream.aclose()
@@ -393,12 +396,12 @@ async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Read
 @pytest.mark.slow
 async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> None:
     for number in range(MAX_WATCHES):
-        await reader.news.save(f"keels {number}", WatchRequest("keels"))
+        await reader.news.save_question(f"keels {number}", WatchRequest("keels"))
     with pytest.raises(DomainError) as refused:
-        await reader.news.save("one more", WatchRequest("keels"))
+        await reader.news.save_question("one more", WatchRequest("keels"))
     assert refused.value.code == ErrorCode.TOO_MANY and "pkn watch list" in in_words(refused.value.hint)
-    await reader.news.remove("keels 7")
-    assert (await reader.news.save("one more", WatchRequest("keels"))).name == "one more"
+    await reader.news.remove_question("keels 7")
+    assert (await reader.news.save_question("one more", WatchRequest("keels"))).name == "one more"
 
 
 @pytest.mark.slow
@@ -421,11 +424,11 @@ async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> Non
 async def test_what_cannot_be_saved_says_why(
     reader: Reader, name: str, request_: WatchRequest, code: ErrorCode
 ) -> None:
-    await reader.news.save("taken", WatchRequest("leeway"))
+    await reader.news.save_question("taken", WatchRequest("leeway"))
     with pytest.raises(DomainError) as refused:
-        await reader.news.save(name, request_)
+        await reader.news.save_question(name, request_)
     assert refused.value.code == code
-    assert [watch.name for watch in (await reader.news.watches()).watches] == ["taken"]
+    assert [watch.name for watch in (await reader.news.list_watches()).watches] == ["taken"]
 
 
 @pytest.mark.slow
@@ -459,7 +462,7 @@ async def test_whatever_happens_each_version_is_told_until_it_was_seen_replaced_
             case "look":
                 news = await reader.news.news(limit=1000, bundled=False)
                 assert {title for _, title in told(news)} == unseen
-                await reader.news.seen(news.upto)
+                await reader.news.mark_seen(news.upto)
                 unseen.clear()
             case "restart":
                 await reader.stop()

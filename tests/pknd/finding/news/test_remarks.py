@@ -40,7 +40,7 @@ async def test_answers_and_replies_are_told_as_that(
     question, theirs = reader.item("Why dimples?", kind="question"), bruno.note("Keels")
     mine = reader.record("comment", Comment(theirs.id, "Of lead?"), item=theirs.id)
     await reader.takes(question, theirs, mine)
-    await reader.news.seen((await reader.news.news(limit=9, bundled=True)).upto)
+    await reader.news.mark_seen((await reader.news.news(limit=9, bundled=True)).upto)
     await reader.takes(
         said(anna, question, "For the air"),
         said(anna, theirs, "Of iron", about=mine.id),
@@ -60,7 +60,7 @@ async def test_ratings_of_one_item_are_one_line_and_those_of_others_are_none(
 ) -> None:
     mine, theirs = reader.item("Tides"), anna.note("Keels")
     await reader.takes(mine, theirs, reader.record("rating", Rating(theirs.id, 4), item=theirs.id))
-    await reader.news.seen((await reader.news.news(limit=9, bundled=True)).upto)
+    await reader.news.mark_seen((await reader.news.news(limit=9, bundled=True)).upto)
     await reader.takes(rated(anna, mine, 5), rated(chiara, mine, 1), rated(bruno, theirs, 2))
     [line] = await lines(reader)
     assert (line.reason, line.remark, line.count, line.value) == ("comment", "rating", 1, 5)
@@ -99,7 +99,7 @@ async def test_a_comment_that_was_seen_is_not_told_again_when_it_changes(
     second = said(anna, mine, "High or low", time=NOW + 1, replaces=(first.id,))
     await reader.takes(second)
     assert [line.comment and line.comment.text for line in await lines(reader)] == ["High or low"]
-    await reader.news.seen((await reader.news.news(limit=9, bundled=True)).upto)
+    await reader.news.mark_seen((await reader.news.news(limit=9, bundled=True)).upto)
     await reader.takes(said(anna, mine, "Low", time=NOW + 2, replaces=(first.id, second.id)))
     assert await lines(reader) == []
 

@@ -7,7 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.base.errors import DomainError
-from pknd.finding.questions.snapshots import local_links, relinked, snapshot, without_names
+from pknd.finding.questions.snapshots import (
+    find_local_links,
+    rewrite_local_links,
+    snapshot_markdown,
+    without_file_names,
+)
 from tests.support.sizes import promised
 
 ID = "bafyreigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi"
@@ -36,17 +41,17 @@ NOTE = "# Log\n\nIntro.\n\n## Kettle\n\nIt leaks.\n\n```sh\n# Oven\n```\n\n### L
 
 @pytest.mark.parametrize("written", LINKS)
 def test_only_labels_pictures_and_web_links_stay(written):
-    assert relinked(f"See {written}, too.", PICTURES) == f"See {LINKS[written]}, too."
+    assert rewrite_local_links(f"See {written}, too.", PICTURES) == f"See {LINKS[written]}, too."
 
 
 @given(st.lists(st.sampled_from(list(LINKS)), max_size=6), st.sampled_from([" ", "\n- ", "\n\n> ", " | "]))
 def test_links_do_not_disturb_each_other(links, gap):
-    assert relinked(gap.join(["a", *links]), PICTURES) == gap.join(["a", *map(LINKS.get, links)])
+    assert rewrite_local_links(gap.join(["a", *links]), PICTURES) == gap.join(["a", *map(LINKS.get, links)])
 
 
 def test_a_definition_stays_only_for_a_picture():
     text = '![lid][1] [list][2]\n\n[1]: lid.png\n[2]: Secret.md "Secret"'
-    assert relinked(text, PICTURES) == "![lid][1] [list][2]\n\n[1]: pkn:new\n"
+    assert rewrite_local_links(text, PICTURES) == "![lid][1] [list][2]\n\n[1]: pkn:new\n"
 
 
 @pytest.mark.parametrize(
@@ -61,7 +66,7 @@ def test_a_definition_stays_only_for_a_picture():
     ],
 )
 def test_a_description_that_is_only_the_files_name_stays_behind(written, sent):
-    assert without_names(written, ["my_lid.png"]) == sent
+    assert without_file_names(written, ["my_lid.png"]) == sent
 
 
 @pytest.mark.slow
@@ -70,22 +75,22 @@ def test_a_description_that_is_only_the_files_name_stays_behind(written, sent):
 def test_the_longest_text_of_a_peer_is_read_in_linear_time(link, seconds):
     """With a search for each link, it took over a minute."""
     many, began = 512 * 1024 // len(link), time.process_time()
-    assert len(local_links(link * many)) == many
+    assert len(find_local_links(link * many)) == many
     assert time.process_time() - began < seconds
 
 
 def test_fields_tags_and_hidden_comments_stay_behind():
     text = "---\r\nclient: Secret\r\n---\r\n#secret #secret/too\r\nIt leaks.%%Secret%%<!-- Secret -->\r\n"
-    assert snapshot(text, "text/markdown", "Log", None) == "# Log\n\nIt leaks."
+    assert snapshot_markdown(text, "text/markdown", "Log", None) == "# Log\n\nIt leaks."
 
 
 @pytest.mark.parametrize("link", ["[[Secret]]", "[](Secret.md)", "![](Secret.png)"])
 def test_a_link_that_is_left_out_forms_no_new_one(link):
-    assert relinked(f"Lazy [1]{link}.", {}) == "Lazy [1] (link left out)."
+    assert rewrite_local_links(f"Lazy [1]{link}.", {}) == "Lazy [1] (link left out)."
 
 
 def test_other_texts_stay_text():
-    assert snapshot("a <b> ```", "text/plain", "Log", None) == "# Log\n\n````\na <b> ```\n````"
+    assert snapshot_markdown("a <b> ```", "text/plain", "Log", None) == "# Log\n\n````\na <b> ```\n````"
 
 
 @pytest.mark.parametrize(
@@ -99,10 +104,10 @@ def test_other_texts_stay_text():
     ],
 )
 def test_a_section_is_found_by_its_heading_or_words(text, words, part):
-    assert snapshot(text, "text/markdown", "Secret", words) == part
+    assert snapshot_markdown(text, "text/markdown", "Secret", words) == part
 
 
 @pytest.mark.parametrize("words", ["toaster", "l"])
 def test_words_must_choose_one_section(words):
     with pytest.raises(DomainError, match="section"):
-        snapshot(NOTE, "text/markdown", "Log", words)
+        snapshot_markdown(NOTE, "text/markdown", "Log", words)

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.local import local_query, statistics_of
+from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
 from tests.support.people import NOW, Person
@@ -43,7 +43,7 @@ def test_answers_from_summaries_are_as_good_as_a_central_index(db: sqlite3.Conne
     results = []
     for number, text in held.queries.items():
         query = parse_query(text, {"en"})
-        hits = local_query(
+        hits = search_index(
             db,
             query,
             statistics_of(db, query),
@@ -52,5 +52,5 @@ def test_answers_from_summaries_are_as_good_as_a_central_index(db: sqlite3.Conne
             text_of=lambda _db, _held: None,
             distances={anna.author: 1},
         )
-        results.append(ndcg([names[hit.held.record.id] for hit in hits], held.grades[number]))
+        results.append(ndcg([names[hit.stored.record.id] for hit in hits], held.grades[number]))
     assert sum(results) / len(results) >= 0.98 * central_ndcg(held)

@@ -383,7 +383,7 @@ async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_pag
     async with two_circles(tmp_path) as (ann, ben, _):
         old = (await write(ann if is_own else ben, "# Budget\n\nFigures.", "team", kind=Kind.PAGE)).item
         await settle()
-        await ann.finding.watching.begin(WatchedRequest(item=old))
+        await ann.finding.watch_list.start_watching(WatchedRequest(item=old))
         done = await ann.library.readers.change(old, ReadersRequest("board", confirmed=True, others=True))
         assert done.published is not None
         new = done.published.item
@@ -391,8 +391,10 @@ async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_pag
         await settle()
         shown = await seen(ann, old)
         assert (shown.item, shown.title, bool(shown.trashed)) == (new, "Budget", True)
-        assert [(one.item, one.trashed) for one in await ann.finding.watching.listed()] == [(new, True)]
-        assert (await ann.finding.watching.of_page(new))[0]
+        assert [(one.item, one.trashed) for one in await ann.finding.watch_list.list_watches()] == [
+            (new, True)
+        ]
+        assert (await ann.finding.watch_list.page_status(new))[0]
         if is_own:
             await refused(seen(ben, old), "retracted")
         else:

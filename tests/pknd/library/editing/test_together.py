@@ -242,7 +242,7 @@ async def test_a_page_counts_for_its_writers_and_not_for_a_mover(tmp_path: Path)
     async with friends(tmp_path) as (ann, ben):
 
         async def experts() -> set[str]:
-            found = await ben.finding.expert_search.who(WhoRequest(query="rye"))
+            found = await ben.finding.expert_search.find_experts(WhoRequest(query="rye"))
             return {one.author_name for one in found.people}
 
         page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from pknd.finding.search.matching.local import admitted
+from pknd.finding.search.matching.local import filter_documents
 from pknd.storage.store.contents.missing import missing_rows
 from pknd.storage.store.index import index, recent
 from pknd.storage.store.news.unread import count_unseen
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, anna: Person) -> None:
     anna.join(db)
     reads: dict[str, Callable[[], object]] = {
-        "filter": lambda: admitted(db, range(1, 65), Filter(now=NOW, author=anna.author)),
+        "filter": lambda: filter_documents(db, range(1, 65), Filter(now=NOW, author=anna.author)),
         "profile": lambda: current(db, anna.author, "profile"),
         "grants": lambda: list(of_kind(db, "grant", anna.author)),
         "list": lambda: listed(db, Filter(now=NOW), limit=20),

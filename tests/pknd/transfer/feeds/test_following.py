@@ -101,7 +101,7 @@ async def test_an_entry_that_changes_stays_one_item(tmp_path: Path, site: Site) 
         await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         first = await entries_of(daemon)
         news = await daemon.finding.news.news(limit=10, bundled=True)
-        await daemon.finding.news.seen(news.upto)
+        await daemon.finding.news.mark_seen(news.upto)
 
         # Another feed of the site has the same entry.
         assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url("/other")))).entries == 1

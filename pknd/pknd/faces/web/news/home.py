@@ -69,7 +69,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
 
 def _searched_people(face: Face) -> list[str]:
     """Name all who may get the words of a search now."""
-    view, peers = face.social.people.view, face.finding.queries.recipients(Scope.HORIZON, None).peers
+    view, peers = face.social.people.view, face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
     return sorted(map(view.called, people))
 
@@ -106,7 +106,7 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     upto = field(fields, "upto")
     if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
-    await face.finding.news.seen(int(upto), entries=field(fields, "entries").split())
+    await face.finding.news.mark_seen(int(upto), entries=field(fields, "entries").split())
     return go_to("/inbox" if "inbox" in fields else "/")
 
 

@@ -29,14 +29,14 @@ async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
 async def read_entries(request: web.Request, item: str) -> bool:
     """Mark the news about an item as read, and tell whether there were any."""
     news = request.app[FACE].finding.news
-    if has_news := is_read(request) and await news.opened(item):
+    if has_news := is_read(request) and await news.mark_item_seen(item):
         request[UNREAD] = await _count(request)
     return has_news
 
 
 async def _count(request: web.Request) -> int:
     news = request.app[FACE].finding.news
-    return await news.unread() + len(await news.to_read())
+    return await news.count_unread() + len(await news.list_read_requests())
 
 
 def is_read(request: web.Request) -> bool:
@@ -52,7 +52,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
     face, every = request.app[FACE], "all" in request.query
     feed = face.finding.news
     news, skip = await feed.news(limit=MAX_LINES, bundled=True), number(request.query, "skip")
-    personal = await feed.personal(limit=_LINES, bundled=not every, skip=skip)
+    personal = await feed.list_inbox(limit=_LINES, bundled=not every, skip=skip)
     shown = min(max(number(request.query, "earlier"), _LINES), MAX_LINES)
     return face.render(
         request,
@@ -60,7 +60,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
         near=await face.speakers(),
         personal=personal,
         skip=skip,
-        total=await feed.unread(bundled=not every),
+        total=await feed.count_unread(bundled=not every),
         more_earlier=min(2 * shown, MAX_LINES) if shown < MAX_LINES else None,
         others=[line for line in news.lines if not line.personal],
         upto=news.upto,

@@ -176,7 +176,7 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
     try:
         if field(fields, "keep") and wanted.reply_to:
             keeping = KeepRequest(wanted.text, wanted.onward)
-            written = await face.finding.kept_notes.keep(wanted.reply_to, keeping)
+            written = await face.finding.kept_notes.keep_note(wanted.reply_to, keeping)
         else:
             written = await face.library.remarks.comment(request.match_info["item"], wanted)
     except ReadersChangedError as error:

@@ -50,12 +50,12 @@ async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext
     notes = await _shown(face, note_ids[:_MAX_NOTES], fetch=True)
     solved: tuple[ItemSummary, ...] = ()
     if conversation.waits:
-        solved = (await face.finding.expert_search.solved_like(SolvedRequest(item.title))).items
+        solved = (await face.finding.expert_search.find_similar_solved(SolvedRequest(item.title))).items
     return QuestionContext(
         {note.item: await _note_text(face, note) for note in notes},
         tuple(await _shown(face, list(conversation.referrals), fetch=False)),
         solved,
-        await face.finding.questions.lost_notes(item.item) if item.decides else (),
+        await face.finding.questions.lost_note_warnings(item.item) if item.decides else (),
     )
 
 

@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.editors.preview import preview_of
 from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.search.typing_help import ends_unfinished, plain_words
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 from pknd.library.publishing.uploads import with_ids
 from pknd.social.trust.own_circles import PRIVATE
 
@@ -54,7 +54,7 @@ async def _own_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetai
         found = (await final_result(face.finding.queries.query(wanted))).hits
     else:
         found = (await face.library.items.listed(ListFilter(mine=True, limit=_CANDIDATES))).items
-    return (await face.finding.expert_search.sendable(found))[:_OFFERED]
+    return (await face.finding.expert_search.filter_sendable(found))[:_OFFERED]
 
 
 async def _enclose(request: web.Request) -> web.StreamResponse:

@@ -29,7 +29,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def first_questions(face: Face, audience: str | None = None) -> list[Question]:
-    return await face.finding.questions.most_urgent(audience, _ON_HOME)
+    return await face.finding.questions.list_most_urgent(audience, _ON_HOME)
 
 
 def needs_user(question: Question) -> bool:
@@ -38,7 +38,7 @@ def needs_user(question: Question) -> bool:
 
 async def questions_digest(face: Face) -> str:
     """Digest the waiting questions, without the searches for their hints."""
-    return digest(await face.finding.questions.waiting())
+    return digest(await face.finding.questions.list_waiting())
 
 
 async def _list(request: web.Request) -> web.StreamResponse:
@@ -50,7 +50,7 @@ async def _list(request: web.Request) -> web.StreamResponse:
     return face.render(
         request,
         "questions/list.html",
-        found=await face.finding.questions.listed(wanted),
+        found=await face.finding.questions.list_questions(wanted),
         wanted=wanted,
         groups=GROUP_TITLES,
         next_limit=min(2 * limit, _MAX_ROWS),
@@ -72,7 +72,7 @@ async def _act(request: web.Request) -> web.StreamResponse:
         "close": questions.close,
         "reopen": questions.reopen,
         "skip": questions.skip,
-        "unskip": partial(questions.skip, wanted=False),
+        "unskip": partial(questions.skip, is_skipped=False),
     }
     question = await acts[name](request.match_info["item"])
     back = own_address(field(fields, "back"))

@@ -22,7 +22,7 @@ async def offered_download(request: web.Request, detail: ItemDetail) -> int | No
     is_waiting = detail.conversation is not None and detail.conversation.waits and not detail.trashed
     if not is_waiting or ON_PHONE in request.app:
         return None
-    offer = await request.app[FACE].finding.model_offers.take(ModelOfferRequest(detail.id, stays=True))
+    offer = await request.app[FACE].finding.model_offers.take_offer(ModelOfferRequest(detail.id, stays=True))
     return MODEL_BYTES[_MODEL] if offer.due else None
 
 
@@ -30,7 +30,7 @@ async def _answer(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     item = field(fields, "item")
-    await face.finding.model_offers.end()
+    await face.finding.model_offers.dismiss()
     if field(fields, "on") != "yes":
         return go_to(f"/items/{item}")
     await face.social.settings.set("meaning", _MODEL)

@@ -35,8 +35,8 @@ from pkn_protocol.values import value_class
 from pknd.faces.web.common.words import telling_tags
 from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
 from pknd.faces.web.search.typing_help import ends_unfinished
-from pknd.finding.search.far_order import Ordering
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.far_reranking import RerankTiming
+from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.records.places import name_order
 from pknd.storage.store.records.trees import Folder
 
@@ -164,7 +164,9 @@ async def _search(request: web.Request) -> web.StreamResponse:
     scope = Scope.EVERYONE if wanted.everyone else Scope.LOCAL if wanted.only else Scope.HORIZON
     is_local = is_live or not wanted.words
     asking = (
-        () if is_local else face.finding.queries.recipients(scope, wanted.team).likely_names(wanted.words)
+        ()
+        if is_local
+        else face.finding.queries.choose_recipients(scope, wanted.team).likely_recipient_names(wanted.words)
     )
     wait_ms = min(1000 * number(request.query, "wait"), MAX_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
@@ -225,7 +227,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         "found.html" if is_live else "search.html",
         wanted=wanted,
         result=result,
-        model=await face.finding.queries.fitting_model() if result and result.meaning_may_help else "",
+        model=await face.finding.queries.suggest_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
         is_live=is_live,
         found=found,
@@ -280,7 +282,7 @@ async def _save(request: web.Request) -> web.StreamResponse:
         ),
     )
     suffix = "".join(f", {part}" for part in filters)[: WATCH_NAME_CHARS // 2]
-    await face.finding.news.save(wanted.words[: WATCH_NAME_CHARS - len(suffix)] + suffix, watch)
+    await face.finding.news.save_question(wanted.words[: WATCH_NAME_CHARS - len(suffix)] + suffix, watch)
     return go_to("/watched#searches")
 
 
@@ -299,15 +301,15 @@ async def _switch(request: web.Request) -> web.StreamResponse:
 async def _forget(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    await face.finding.news.remove(request.match_info["name"])
+    await face.finding.news.remove_question(request.match_info["name"])
     return go_to("/watched")
 
 
-def _ordering(request: web.Request, *, is_browser: bool) -> Ordering:
+def _ordering(request: web.Request, *, is_browser: bool) -> RerankTiming:
     """A browser gets the order by words first, and its script then asks for the order by meaning."""
     if "order" in request.query:
-        return Ordering.RESUME
-    return Ordering.LATER if is_browser or "wait" in request.query else Ordering.NOW
+        return RerankTiming.RESUME
+    return RerankTiming.LATER if is_browser or "wait" in request.query else RerankTiming.NOW
 
 
 async def _results(
@@ -322,7 +324,7 @@ async def _results(
     result = await answer(ask)
     last, mistyped = normal_form(typed.split()[-1]), {one.word for one in result.corrected}
     may_be_unfinished = mistyped == {last} if mistyped else all(hit.by_meaning for hit in result.hits)
-    if may_be_unfinished and await face.finding.queries.is_beginning(last):
+    if may_be_unfinished and await face.finding.queries.is_word_prefix(last):
         completed = await answer(begun)
         if completed.hits and not completed.corrected:
             return replace(
@@ -392,7 +394,7 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
     return sorted(named.items(), key=lambda pair: [name_order(found[one]) for one in trail(pair[0])[1:]])
 
 
-async def _answer(face: Face, ordering: Ordering, ask: QueryRequest) -> QueryResult:
+async def _answer(face: Face, ordering: RerankTiming, ask: QueryRequest) -> QueryResult:
     return await final_result(face.finding.queries.query(ask, ordering))
 
 
@@ -409,6 +411,6 @@ async def _tags(request: web.Request) -> web.StreamResponse:
 
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    experts = await face.finding.expert_search.who(WhoRequest(request.query.get("q", "")))
-    askable = face.finding.queries.recipients(Scope.LOCAL, None).askable()
+    experts = await face.finding.expert_search.find_experts(WhoRequest(request.query.get("q", "")))
+    askable = face.finding.queries.choose_recipients(Scope.LOCAL, None).askable_audiences()
     return face.render(request, "who.html", experts=experts, askable=askable, near=await face.speakers())

@@ -10,7 +10,7 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
 from pknd.faces.web.face import FACE, field
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 
 _TEXTS, _PEOPLE, _WORDS = 4, 3, 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
@@ -66,7 +66,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
         )
     )
     experts = (
-        await services.finding.expert_search.who(
+        await services.finding.expert_search.find_experts(
             WhoRequest(words, audience=request.query.get("to"), question=True)
         )
     ).people

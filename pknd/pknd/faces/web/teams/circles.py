@@ -23,7 +23,7 @@ from pknd.faces.web.news.inbox import is_read
 from pknd.faces.web.questions.listing import first_questions, needs_user
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
-from pknd.finding.news.people import own_departure
+from pknd.finding.news.people import describe_own_departure
 from pknd.social.trust.audiences import audience_label, circles_called
 
 _RECENT = 8
@@ -142,7 +142,7 @@ async def _if_out(request: web.Request) -> web.StreamResponse | None:
         request,
         "circle_left.html",
         name=name,
-        departure=own_departure(view, circle.id),
+        departure=describe_own_departure(view, circle.id),
         is_own_choice=circle.id in view.offered,
         is_listed=view.me in circle.people,
         has_admins=bool(circle.admins - {view.me}),

@@ -9,12 +9,12 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.accents import Respelling, respellings
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.normal import without_accents
-from pknd.finding.search.matching.dictionary import is_listed
+from pknd.finding.search.matching.dictionary import has_exact_form
 from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
 
 
-def with_any_accents(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
+def with_accent_variants(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
     """Give each word the stems of its other spellings. An `index` limits them to those that it has."""
     stems: dict[str, frozenset[int]] = {}
     spellings: list[str] = []
@@ -24,13 +24,17 @@ def with_any_accents(query: Query, langs: Collection[str], index: IndexReader | 
         plain = without_accents(term.word)
         candidates = respellings(plain, langs)
         if index is not None:
-            candidates = [found for found in candidates if _is_indexed(found, index) and _may_be_meant(found)]
-        more = {found.stem for found in candidates}
+            candidates = [
+                spelling
+                for spelling in candidates
+                if _is_indexed(spelling, index) and _is_plausible_spelling(spelling)
+            ]
+        variant_stems = {spelling.stem for spelling in candidates}
         if plain != term.word:
-            more |= word_stems(plain, langs)
-        if more - term.stems:
-            stems[term.word] = frozenset(more)
-            spellings += [plain, *(found.word for found in candidates)]
+            variant_stems |= word_stems(plain, langs)
+        if variant_stems - term.stems:
+            stems[term.word] = frozenset(variant_stems)
+            spellings += [plain, *(spelling.word for spelling in candidates)]
     if not stems:
         return query
     excluded = Query("", query.excluded).also_matching(stems).terms
@@ -39,16 +43,20 @@ def with_any_accents(query: Query, langs: Collection[str], index: IndexReader | 
 
 def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexReader) -> set[int]:
     """Return the further stems of words from the word lists, which have lost their accents."""
-    candidates = [found for word in words for found in respellings(word, langs)]
-    indexed = index.held(found.stem for found in candidates)
-    return {found.stem for found in candidates if found.stem in indexed and _may_be_meant(found)}
+    candidates = [spelling for word in words for spelling in respellings(word, langs)]
+    indexed = index.held(spelling.stem for spelling in candidates)
+    return {
+        spelling.stem
+        for spelling in candidates
+        if spelling.stem in indexed and _is_plausible_spelling(spelling)
+    }
 
 
 def _is_indexed(spelling: Respelling, index: IndexReader) -> bool:
     return bool(index.held([spelling.stem])) or have_comments(index, frozenset([spelling.stem]))
 
 
-def _may_be_meant(spelling: Respelling) -> bool:
+def _is_plausible_spelling(spelling: Respelling) -> bool:
     """Accept a real word, and any spelling of letters that are no word without accents.
 
     `arteria` is right as it is, and its false spelling with í has the stem of `arte`.
@@ -60,4 +68,4 @@ def _may_be_meant(spelling: Respelling) -> bool:
 
 def _is_word(word: str, lang: str) -> bool:
     # The Spanish dictionary has no plurals.
-    return is_listed(word, lang) or (word.endswith("s") and is_listed(word[:-1], lang))
+    return has_exact_form(word, lang) or (word.endswith("s") and has_exact_form(word[:-1], lang))

@@ -26,10 +26,10 @@ def shows_knowledge(record: Record) -> bool:
     return record.kind != "question" and not is_enclosed(record) and not is_kept(record)
 
 
-def is_solved(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> bool:
+def is_solved(db: sqlite3.Connection, stored: StoredRecord, view: PeopleView) -> bool:
     """Tell whether an item is a solved question. A stranger's does not count, since he could mark any."""
-    record = held.record
+    record = stored.record
     is_known = record.author in view.neighbours or record.audience in view.circles
     if record.kind != "question" or not is_known:
         return False
-    return any(verdict.mark == SOLVED for verdict in verdicts_on(db, held, view))
+    return any(verdict.mark == SOLVED for verdict in verdicts_on(db, stored, view))

@@ -29,12 +29,12 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.exact_places import stored_verdict
-from pknd.finding.search.matching.local import LocalHit, rank_of
-from pknd.finding.search.matching.outsiders import Outsiders
+from pknd.finding.search.matching.exact_matches import check_phrases
+from pknd.finding.search.matching.hash_collisions import CollisionCheck
+from pknd.finding.search.matching.local import LocalHit, rank_hit
+from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.ratings import Ratings
-from pknd.finding.search.matching.reasons import Reasons
-from pknd.finding.search.matching.texts import TextOf
+from pknd.finding.search.matching.texts import TextLoader
 from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.remarks.views import comments_of
 from pknd.social.trust.view import PeopleView
@@ -51,7 +51,7 @@ _MAX_TERMS = 64
 """Comments are not searched for a query with more terms. No comment has them all, and each costs a lookup."""
 _MAX_ITEMS = 100
 """Maximum number of items that comments add or rank higher. The best are taken."""
-_SHOWN = (
+_SELECT_VISIBLE_COMMENTS = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
 )
 _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
@@ -61,34 +61,35 @@ _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 class ScoredComment:
     """Comment that matches a query, with the `score` that it gives the item that it is on.
 
-    `share` is the factor for trust in its author, already included in `score`. `whole` is True if it has all
+    `trust_factor` is the factor for trust in its author, already included in `score`. `has_all_words` is
+    True if it has all
     query words. `introducer` is the trusted person through whom the user knows the author. A trusted author
     is their own introducer. It is None for the user's own comments and for those in the user's circles.
     """
 
     rowid: int
     score: float
-    share: float
-    whole: bool
+    trust_factor: float
+    has_all_words: bool
     introducer: AuthorId | None
 
 
-CommentsFound: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
+CommentsByItem: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
 """Matching comments by item id, the best first."""
 
 
-def with_commented(
+def merge_comment_matches(
     db: sqlite3.Connection,
     hits: Sequence[LocalHit],
     query: Query,
     statistics: Statistics,
-    wanted: Filter,
+    item_filter: Filter,
     view: PeopleView,
     *,
     index: IndexReader,
-    text_of: TextOf,
+    text_of: TextLoader,
     rank_weights: Weights = DEFAULT_WEIGHTS,
-) -> tuple[list[LocalHit], CommentsFound]:
+) -> tuple[list[LocalHit], CommentsByItem]:
     """Merge matches in comments into `hits`. An item is added, or rescored if its comment scores higher.
 
     Return the new hits, and each item's comments that have a query word (quoted phrases are not checked).
@@ -96,92 +97,104 @@ def with_commented(
     scores = matching_comments(index, query, statistics) if len(query.terms) <= _MAX_TERMS else None
     if not scores:
         return list(hits), {}
-    found = _found_comments(db, scores, wanted.now, view, rank_weights)
-    by_id = {hit.held.record.id: hit for hit in hits}
-    colleagues, reasons = view.colleagues, Reasons(query)
-    ratings = Ratings(db, view.distances, view.weights, wanted.now, colleagues)
-    for item, best in islice(_bringing_up(found, hits), _MAX_ITEMS):
-        held = _shown_head(db, item, wanted)
-        if held is None or (comment := _comment(db, best, query)) is None:
+    by_item = _group_by_item(db, scores, item_filter.now, view, rank_weights)
+    by_id = {hit.stored.record.id: hit for hit in hits}
+    colleagues, reasons = view.colleagues, CollisionCheck(query)
+    ratings = Ratings(db, view.distances, view.weights, item_filter.now, colleagues)
+    for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_ITEMS):
+        head = _visible_head(db, item, item_filter)
+        if head is None or (comment := _load_if_matching(db, best, query)) is None:
             continue
-        said, lang = cast(Comment, comment.record.body), analysed_as(body_of(held.record))
-        if not reasons.are_in(mark_note(own_words(said), said.mark), lang):
+        body, lang = cast(Comment, comment.record.body), analysed_as(body_of(head.record))
+        if not reasons.text_has_word(mark_note(own_words(body), body.mark), lang):
             continue
-        known = by_id.get(held.record.id)
-        if known is not None:
-            if known.rank.text < best.score:
-                by_id[held.record.id] = replace(known, rank=known.rank.with_text(best.score))
-        elif not _is_excluded(db, index, held, query, text_of):
-            hit = LocalHit(held, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
-            rank = rank_of(
+        existing_hit = by_id.get(head.record.id)
+        if existing_hit is not None:
+            if existing_hit.rank.text < best.score:
+                by_id[head.record.id] = replace(existing_hit, rank=existing_hit.rank.with_text(best.score))
+        elif not _is_excluded(db, index, head, query, text_of):
+            hit = LocalHit(head, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
+            rank = rank_hit(
                 db,
                 hit,
-                wanted.now,
+                item_filter.now,
                 view.steps,
                 view.weights,
                 colleagues,
                 ratings,
                 rank_weights,
-                asked_in_vain=False,
+                text_withheld=False,
             )
-            by_id[held.record.id] = replace(hit, rank=Outsiders(db, view, rank_weights).ranked(rank, held))
-    return list(by_id.values()), found
+            by_id[head.record.id] = replace(
+                hit, rank=OutsiderRanker(db, view, rank_weights).adjust_rank(rank, head)
+            )
+    return list(by_id.values()), by_item
 
 
-def _found_comments(
+def _group_by_item(
     db: sqlite3.Connection,
     scores: Mapping[int, CommentScore],
     now: int,
     view: PeopleView,
     rank_weights: Weights,
-) -> CommentsFound:
+) -> CommentsByItem:
     """Group matching comments by item. Drop strangers' comments, unless written in the user's circles."""
-    found: dict[Cid, list[ScoredComment]] = defaultdict(list)
-    for rowid, by, item, time, expires, audience in _rows(db, scores, view):
-        author = AuthorId(by)
+    by_item: dict[Cid, list[ScoredComment]] = defaultdict(list)
+    for rowid, author_key, item, time, expires, audience in _read_comment_rows(db, scores, view):
+        author = AuthorId(author_key)
         distance = view.distance(author, audience)
         if distance is None or time > now + MAX_AHEAD_MS or (expires is not None and expires <= now):
             continue
-        share = comment_share(distance, view.weights.get(author), rank_weights)
-        score, whole = scores[rowid].score * share, scores[rowid].whole
+        trust_factor = comment_share(distance, view.weights.get(author), rank_weights)
+        score, has_all_words = scores[rowid].score * trust_factor, scores[rowid].whole
         introducer = None if audience in view.circles else view.introducers.get(author)
-        found[Cid(item)].append(ScoredComment(rowid, score, share, whole, introducer))
-    for of_item in found.values():
-        of_item.sort(key=lambda one: (-one.score, one.rowid))
-    return found
+        by_item[Cid(item)].append(ScoredComment(rowid, score, trust_factor, has_all_words, introducer))
+    for comments in by_item.values():
+        comments.sort(key=lambda comment: (-comment.score, comment.rowid))
+    return by_item
 
 
-def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[Cid, ScoredComment]]:
+def _best_comment_per_item(
+    by_item: CommentsByItem, hits: Sequence[LocalHit]
+) -> list[tuple[Cid, ScoredComment]]:
     """List the items with a comment that has all query words, as (item id, best such comment), best first.
 
     A comment with an `introducer` counts only if `may_bring_up` allows it. That keeps spam out.
     """
-    known = {hit.held.record.item_id for hit in hits}
-    new = Counter(
-        behind
-        for item, comments in found.items()
-        if item not in known
-        for behind in {one.introducer for one in comments if one.whole}
+    hit_items = {hit.stored.record.item_id for hit in hits}
+    new_item_counts = Counter(
+        introducer
+        for item, comments in by_item.items()
+        if item not in hit_items
+        for introducer in {comment.introducer for comment in comments if comment.has_all_words}
     )
     best = []
-    for item, comments in found.items():
-        for one in comments:
-            if one.whole and (one.introducer is None or may_bring_up(one.share, new[one.introducer])):
-                best.append((item, one))
+    for item, comments in by_item.items():
+        for comment in comments:
+            if comment.has_all_words and (
+                comment.introducer is None
+                or may_bring_up(comment.trust_factor, new_item_counts[comment.introducer])
+            ):
+                best.append((item, comment))
                 break
     return sorted(best, key=lambda entry: (-entry[1].score, entry[0]))
 
 
-def _rows(db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: PeopleView) -> Iterator[_Row]:
+def _read_comment_rows(
+    db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: PeopleView
+) -> Iterator[_Row]:
     if len(scores) <= _MAX_COMMENT_LOOKUPS:
-        return cast(Iterator[_Row], select_in(db, f"{_SHOWN} rowid IN", list(scores)))
-    rows = cast(Iterator[_Row], select_in(db, f"{_SHOWN} author IN", list(view.neighbours | view.former)))
+        return cast(Iterator[_Row], select_in(db, f"{_SELECT_VISIBLE_COMMENTS} rowid IN", list(scores)))
+    rows = cast(
+        Iterator[_Row],
+        select_in(db, f"{_SELECT_VISIBLE_COMMENTS} author IN", list(view.neighbours | view.former)),
+    )
     return (row for row in rows if row[0] in scores)
 
 
-def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> StoredRecord | None:
-    """Return the newest version of an item that may be shown and passes the filter `wanted`."""
-    clause, values = filter_clauses(wanted)
+def _visible_head(db: sqlite3.Connection, item: Cid, item_filter: Filter) -> StoredRecord | None:
+    """Return the newest version of an item that may be shown and passes the filter `item_filter`."""
+    clause, values = filter_clauses(item_filter)
     row = db.execute(
         f"SELECT rowid FROM record WHERE item = ? AND {clause} ORDER BY time DESC, id DESC LIMIT 1",  # noqa: S608
         (item, *values),
@@ -189,54 +202,56 @@ def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> StoredReco
     return None if row is None else get_row(db, row[0])
 
 
-def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> StoredRecord | None:
+def _load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
     """Load a comment. Return None if it lacks a phrase of the query or has an excluded phrase."""
-    held = get_row(db, one.rowid)
-    if held is None or not isinstance(held.record.body, Comment):
+    stored = get_row(db, scored.rowid)
+    if stored is None or not isinstance(stored.record.body, Comment):
         return None
-    text = own_words(held.record.body)
+    text = own_words(stored.record.body)
     matches = has_phrases(text, query.phrases) and not has_any_phrase(text, query.excluded_phrases)
-    return held if matches else None
+    return stored if matches else None
 
 
 def _is_excluded(
-    db: sqlite3.Connection, index: IndexReader, held: StoredRecord, query: Query, text_of: TextOf
+    db: sqlite3.Connection, index: IndexReader, stored: StoredRecord, query: Query, text_of: TextLoader
 ) -> bool:
     """Tell whether the item itself has a word or phrase that the query excludes."""
-    item = held.record.body
+    item = stored.record.body
     if not isinstance(item, Item):
         return True
-    if any(held.rowid in index.documents(term.stems) for term in query.excluded):
+    if any(stored.rowid in index.documents(term.stems) for term in query.excluded):
         return True
     if not query.excluded_phrases:
         return False
-    return stored_verdict(db, held, replace(query, phrases=()), text_of) is False
+    return check_phrases(db, stored, replace(query, phrases=()), text_of) is False
 
 
-def shown_comments(
+def present_comments(
     db: sqlite3.Connection,
-    held: StoredRecord,
-    found: Sequence[ScoredComment],
+    stored: StoredRecord,
+    scored_comments: Sequence[ScoredComment],
     query: Query,
     statistics: Statistics,
     view: PeopleView,
 ) -> tuple[FoundComment, ...]:
     """Return the best matching comments to show below a hit, each with its matching passage."""
-    matching = (comment for one in found if (comment := _comment(db, one, query)) is not None)
+    matching = (
+        comment for scored in scored_comments if (comment := _load_if_matching(db, scored, query)) is not None
+    )
     best = list(islice(matching, MAX_FOUND_COMMENTS))
     if not best:
         return ()
-    item = held.record.body
+    item = stored.record.body
     lang = language_of_comments(item if isinstance(item, Item) else None)
-    shown = []
+    presented = []
     for comment in best:
-        for one in comments_of(db, [comment], view, versions=VersionIds(db, held.record.item_id)):
-            passage = best_passage(plain_markdown(one.text), lang, query, statistics.weights())
+        for described in comments_of(db, [comment], view, versions=VersionIds(db, stored.record.item_id)):
+            passage = best_passage(plain_markdown(described.text), lang, query, statistics.weights())
             # The word may stand in the target of a link alone.
             if passage is None or not passage.marks:
-                passage = best_passage(one.text, lang, query, statistics.weights())
-            values = {field.name: getattr(one, field.name) for field in fields(one)}
+                passage = best_passage(described.text, lang, query, statistics.weights())
+            values = {field.name: getattr(described, field.name) for field in fields(described)}
             marks = () if passage is None else tuple(Mark(*mark) for mark in passage.marks)
             text = "" if passage is None else passage.text
-            shown.append(FoundComment(**values, passage=text, marks=marks))
-    return tuple(shown)
+            presented.append(FoundComment(**values, passage=text, marks=marks))
+    return tuple(presented)

@@ -13,106 +13,130 @@ from pkn_protocol.text.inflection import spelt_stems, word_stems
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.vocabulary import listed_form
 from pknd.base.memo import Memo, Slot
+from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit, statistics_of
-from pknd.finding.search.matching.reasons import Reasons
-from pknd.finding.search.matching.texts import TextOf
-from pknd.finding.search.matching.unread_documents import has_unread
+from pknd.finding.search.matching.texts import TextLoader
+from pknd.finding.search.matching.unread_documents import has_unindexed
 from pknd.storage.store.index.changes import changes
 from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
-_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
+_COMPOUNDING_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
 _MIN_PART_CHARS, _MIN_STEM_CHARS = 3, 5
 """A shorter stem stands in too many other words, as `reis` of Reise does in Einkaufspreis."""
-_ENDING = re.compile("[aeo]?[nrst]?")
+_INFLECTION_ENDING = re.compile("[aeo]?[nrst]?")
 _MAX_COMPOUNDS = 40
 """Of one word, the shortest first."""
-_STALE_CHANGES = 32
-_MAX_EXAMINED = 2000
-_SHARE = 0.5
+_CHANGES_PER_RELOAD = 32
+_MAX_EXAMINED_WORDS = 2000
+_PART_SCORE_SHARE = 0.5
 """Of the score that a text would have with the whole word."""
 
 
-class CompoundParts:
+class CompoundFinder:
     """Finder of compounds. It keeps the long words of the index as one string, until the index changes."""
 
     def __init__(self) -> None:
-        self._words = Memo(1)
+        self._long_words_cache = Memo(1)
 
-    def widened(
+    def widen_query(
         self, db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], limit: int
     ) -> Query | None:
         """Let a query's words match their compounds too. Return None if that could add no result."""
-        spoken = _LANGUAGES.intersection(map(primary, langs))
-        if not (spoken and query.telling and query.unquoted):
+        compounding_langs = _COMPOUNDING_LANGUAGES.intersection(map(primary, langs))
+        if not (compounding_langs and query.telling and query.unquoted):
             return None
-        free = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
+        terms = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
         # A word of many texts weighs too little, and a long question has other words.
-        common = max(limit, index.totals().documents // 4) if len(free) <= MAX_QUERY_WORDS else 1
-        free = [term for term in free if max(map(len, map(index.list_of, term.stems))) < common][
+        max_frequency = max(limit, index.totals().documents // 4) if len(terms) <= MAX_QUERY_WORDS else 1
+        terms = [term for term in terms if max(map(len, map(index.list_of, term.stems))) < max_frequency][
             :MAX_QUERY_WORDS
         ]
-        if not free or len(index.with_all(term.stems for term in query.telling)) >= limit:
+        if not terms or len(index.with_all(term.stems for term in query.telling)) >= limit:
             return None
-        listed, wider = index.own_words() or self._long_words(db), query
-        for term in free:
-            words = [*islice(_compounds(listed, term.word, spoken, index), _MAX_COMPOUNDS)]
-            if stems := index.held(stems_of_words(words, spoken) - term.stems):
+        word_list, widened_query = index.own_words() or self._long_words(db), query
+        for term in terms:
+            words = [*islice(_find_compounds(word_list, term.word, compounding_langs, index), _MAX_COMPOUNDS)]
+            if stems := index.held(stems_of_words(words, compounding_langs) - term.stems):
                 docs = index.documents(stems).tolist()
-                if len(in_other_languages(db, docs, spoken)) < len(docs):
-                    wider = wider.also_matching({term.word: stems}, words)
-        return None if wider is query else wider
+                if len(in_other_languages(db, docs, compounding_langs)) < len(docs):
+                    widened_query = widened_query.also_matching({term.word: stems}, words)
+        return None if widened_query is query else widened_query
 
     def _long_words(self, db: sqlite3.Connection) -> str:
         # A backlog of texts changes the index all the time.
-        slot: Slot[str] = self._words.slot(
-            None, stamp=-(changes(db) // _STALE_CHANGES) if has_unread(db) else changes(db)
+        slot: Slot[str] = self._long_words_cache.slot(
+            None, stamp=-(changes(db) // _CHANGES_PER_RELOAD) if has_unindexed(db) else changes(db)
         )
         return slot.value or slot.keep(long_words(db, 2 * _MIN_PART_CHARS))
 
 
-def _compounds(listed: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
+def _find_compounds(word_list: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
     stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _MIN_STEM_CHARS}
     parts = {*stems, listed_form(word)} if len(word) >= _MIN_PART_CHARS else set()
-    rests: dict[str, str] = {}
+    remainders: dict[str, str] = {}
     for part in parts:
         end = 0
-        while (at := listed.find(part, end)) >= 0:
-            end = listed.index("\n", at)
-            before, after = listed[listed.rindex("\n", 0, at) + 1 : at], listed[at + len(part) : end]
-            others = [one for one in (before, "" if _ENDING.fullmatch(after) else after) if one]
-            if min(map(len, others), default=0) < _MIN_PART_CHARS:
+        while (position := word_list.find(part, end)) >= 0:
+            end = word_list.index("\n", position)
+            before, after = (
+                word_list[word_list.rindex("\n", 0, position) + 1 : position],
+                word_list[position + len(part) : end],
+            )
+            other_parts = [
+                side for side in (before, "" if _INFLECTION_ENDING.fullmatch(after) else after) if side
+            ]
+            if min(map(len, other_parts), default=0) < _MIN_PART_CHARS:
                 continue
             # Three letters occur by chance, so the rest must be a word.
-            if len(part) > _MIN_PART_CHARS or len(others) == 1:
-                rests[before + part + after] = "" if len(part) > _MIN_PART_CHARS else others[0]
-    for compound in islice(index.present(sorted(sorted(rests), key=len)), _MAX_EXAMINED):
-        if not rests[compound] or index.held(word_stems(rests[compound], langs)):
+            if len(part) > _MIN_PART_CHARS or len(other_parts) == 1:
+                remainders[before + part + after] = "" if len(part) > _MIN_PART_CHARS else other_parts[0]
+    for compound in islice(index.present(sorted(sorted(remainders), key=len)), _MAX_EXAMINED_WORDS):
+        if not remainders[compound] or index.held(word_stems(remainders[compound], langs)):
             yield compound
 
 
-def by_parts(
+def find_compound_hits(
     db: sqlite3.Connection,
     index: IndexReader,
     hits: Sequence[LocalHit],
     query: Query,
-    wider: Query,
-    ranked: Callable[..., list[LocalHit]],
+    widened_query: Query,
+    ranker: Callable[..., list[LocalHit]],
     *,
-    text_of: TextOf,
+    text_of: TextLoader,
     limit: int,
 ) -> dict[int, LocalHit]:
     """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
-    whole = set(index.with_all(term.stems for term in query.telling))
-    compounded = set(index.documents(wider.stems - query.stems).tolist()) - whole
-    if not (compounded := compounded.difference(in_other_languages(db, [*compounded], _LANGUAGES))):
+    whole_word_docs = set(index.with_all(term.stems for term in query.telling))
+    compound_docs = set(index.documents(widened_query.stems - query.stems).tolist()) - whole_word_docs
+    if not (
+        compound_docs := compound_docs.difference(
+            in_other_languages(db, [*compound_docs], _COMPOUNDING_LANGUAGES)
+        )
+    ):
         return {}
-    wide = Matches(db, wider, statistics_of(db, wider, index), index).scores_of(compounded)
-    scores, best = {hit.held.rowid: hit.text_score for hit in hits}, max(wide.values(), default=1.0)
-    share = _SHARE * min([1.0, *(scores[doc] / best for doc in whole & scores.keys())])
-    least = min(hit.rank.score for hit in hits) if len(hits) >= limit else 0.0
-    lifted = [(doc, share * score) for doc, score in wide.items() if share * score > scores.get(doc, least)]
-    reasons = Reasons(wider)
-    found = ranked(scored=lifted) if lifted else []
-    return {hit.held.rowid: hit for hit in found if reasons.admit(db, hit.held, text_of)}
+    widened_scores = Matches(db, widened_query, statistics_of(db, widened_query, index), index).scores_of(
+        compound_docs
+    )
+    scores, best_score = (
+        {hit.stored.rowid: hit.text_score for hit in hits},
+        max(widened_scores.values(), default=1.0),
+    )
+    share = _PART_SCORE_SHARE * min(
+        [1.0, *(scores[doc] / best_score for doc in whole_word_docs & scores.keys())]
+    )
+    min_score = min(hit.rank.score for hit in hits) if len(hits) >= limit else 0.0
+    boosted = [
+        (doc, share * score)
+        for doc, score in widened_scores.items()
+        if share * score > scores.get(doc, min_score)
+    ]
+    collision_check = CollisionCheck(widened_query)
+    compound_hits = ranker(scored=boosted) if boosted else []
+    return {
+        hit.stored.rowid: hit
+        for hit in compound_hits
+        if collision_check.is_real_match(db, hit.stored, text_of)
+    }

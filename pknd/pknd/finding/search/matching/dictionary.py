@@ -11,16 +11,16 @@ from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.snowball import stemmer
 
 LANGUAGES = frozenset({"de", "en", "es", "eu", "fr", "it", "lv", "nl", "pt", "ru"})
-_FEW_FORMS = frozenset({"es", "ru"})
+_LANGUAGES_WITHOUT_FORMS = frozenset({"es", "ru"})
 """Languages whose dictionaries lack most inflected forms."""
 
 
-def right_words(words: Collection[str], lang: str) -> set[str]:
+def correctly_spelt_words(words: Collection[str], lang: str) -> set[str]:
     """Return the normalised `words` that are in the dictionary of `lang`, one of `LANGUAGES`."""
-    return {word for word in words if _entry(word, lang).encode() in _word_list(lang)}
+    return {word for word in words if _lookup_key(word, lang).encode() in _word_list(lang)}
 
 
-def is_listed(word: str, lang: str) -> bool:
+def has_exact_form(word: str, lang: str) -> bool:
     """Tell whether the dictionary has a normalised word in this very form."""
     return f'"{word}"'.encode() in _word_list(lang)
 
@@ -31,9 +31,11 @@ def _word_list(lang: str) -> bytes:
 
     All stay loaded, since the accents of a single word can need six of them.
     """
-    listed = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
-    return listed.translate(None, b"0123456789:,\n").replace("ß".encode(), b"ss")  # As normal words have it.
+    raw_json = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
+    return raw_json.translate(None, b"0123456789:,\n").replace(
+        "ß".encode(), b"ss"
+    )  # As normal words have it.
 
 
-def _entry(word: str, lang: str) -> str:
-    return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _FEW_FORMS else f'"{word}"'
+def _lookup_key(word: str, lang: str) -> str:
+    return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _LANGUAGES_WITHOUT_FORMS else f'"{word}"'

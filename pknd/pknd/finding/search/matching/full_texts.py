@@ -19,7 +19,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.texts import TextOf
+from pknd.finding.search.matching.texts import TextLoader
 from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of
@@ -33,13 +33,13 @@ MAX_TOTAL_BYTES = 512 * 1024
 """Maximum total size of the rescored texts. Reading them takes some tens of milliseconds."""
 
 
-def scored_by_texts(
+def rescore_by_full_texts(
     db: sqlite3.Connection,
     hits: Sequence[LocalHit],
     query: Query,
     statistics: Statistics,
     *,
-    text_of: TextOf,
+    text_of: TextLoader,
     doubted: Collection[AuthorId] = (),
     index: IndexReader | None = None,
 ) -> list[LocalHit]:
@@ -47,29 +47,35 @@ def scored_by_texts(
 
     `doubted` are authors caught publishing a false sketch. Their items are not rescored.
     """
-    left, vectors = MAX_TOTAL_BYTES, dict[int, TermVector]()
-    for place, hit in enumerate(hits[:MAX_RESCORED_HITS]):
-        record, item = hit.held.record, body_of(hit.held.record)
+    bytes_left, vectors = MAX_TOTAL_BYTES, dict[int, TermVector]()
+    for position, hit in enumerate(hits[:MAX_RESCORED_HITS]):
+        record, item = hit.stored.record, body_of(hit.stored.record)
         # The note of a bookmark is only a part of what it is found by.
         size = (
             0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size
         )
-        if 0 < size <= min(left, MAX_TEXT_BYTES) and (vector := vector_here(db, hit.held, item, text_of)):
-            left -= size
-            vectors[place] = vector
-    found = list(hits)
-    names = (index or IndexReader(db)).names(query.stems, [hits[place].held.rowid for place in vectors])
-    texts = [(vector, names[hits[place].held.rowid]) for place, vector in vectors.items()]
-    for place, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
-        found[place] = hits[place].with_score(score)
-    return found
+        if 0 < size <= min(bytes_left, MAX_TEXT_BYTES) and (
+            vector := load_term_vector(db, hit.stored, item, text_of)
+        ):
+            bytes_left -= size
+            vectors[position] = vector
+    rescored = list(hits)
+    names = (index or IndexReader(db)).names(
+        query.stems, [hits[position].stored.rowid for position in vectors]
+    )
+    texts = [(vector, names[hits[position].stored.rowid]) for position, vector in vectors.items()]
+    for position, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
+        rescored[position] = hits[position].with_score(score)
+    return rescored
 
 
-def vector_here(db: sqlite3.Connection, held: StoredRecord, item: Item, text_of: TextOf) -> TermVector | None:
+def load_term_vector(
+    db: sqlite3.Connection, stored: StoredRecord, item: Item, text_of: TextLoader
+) -> TermVector | None:
     """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
     if item.payload is None or not is_text(item.payload):
         return None
-    vector = vector_of(db, held)
-    if vector is None and (text := text_of(db, held)) is not None:
+    vector = vector_of(db, stored)
+    if vector is None and (text := text_of(db, stored)) is not None:
         return text_vector(item, text, markup_reader(item.payload.type))
     return vector

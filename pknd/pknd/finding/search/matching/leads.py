@@ -12,40 +12,40 @@ from pknd.storage.store.index.restricted import ReducedIndex, Remainder
 from pknd.storage.store.records.lookup import OPENED_OR_SHARED
 from pknd.storage.store.social.leads import hidden_leads
 
-_SHOWN = (
+_VISIBLE_LEAD_DOCS_SQL = (
     "SELECT doc, length, lang FROM record INDEXED BY record_head CROSS JOIN document ON doc = record.rowid"  # noqa: S608
     f" WHERE head AND item IN ({OPENED_OR_SHARED}) AND +author IN lead AND public"
 )
 
 
-class WithoutLeads:
+class HiddenLeadsCache:
     """Thread-safe cache of the documents of hidden leads, kept until people or documents change."""
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
-        self._known: tuple[PeopleView, int, Remainder] | None = None
+        self._cached: tuple[PeopleView, int, Remainder] | None = None
 
-    def index(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
+    def index_without_leads(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
         if not view.leads:
             return IndexReader(db)
         mask, documents, length, languages = self._remainder(db, view)
-        if shown := db.execute(_SHOWN).fetchall():
+        if visible_docs := db.execute(_VISIBLE_LEAD_DOCS_SQL).fetchall():
             mask, languages = mask.copy(), languages.copy()
-        for doc, its_length, lang in shown:
+        for doc, doc_length, lang in visible_docs:
             if not mask[doc]:
                 mask[doc] = True
                 documents -= 1
-                length -= its_length
+                length -= doc_length
                 languages.add(lang)
         if not documents:
             return IndexReader(db)
         return ReducedIndex(db, Remainder(mask, documents, length, languages))
 
     def _remainder(self, db: sqlite3.Connection, view: PeopleView) -> Remainder:
-        now = changes(db)
-        known = self._known
-        if known is not None and known[0] is view and known[1] == now:
-            return known[2]
+        change_count = changes(db)
+        cached = self._cached
+        if cached is not None and cached[0] is view and cached[1] == change_count:
+            return cached[2]
         hidden = hidden_leads(db)
 
         def is_hidden(group: Group) -> bool:
@@ -54,5 +54,5 @@ class WithoutLeads:
         leads = self._catalogue.subset(db, is_hidden)
         others = self._catalogue.subset(db, lambda group: not is_hidden(group))
         remainder = Remainder(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
-        self._known = view, now, remainder
+        self._cached = view, change_count, remainder
         return remainder

@@ -20,12 +20,12 @@ from pkn_protocol.search.scoring import Statistics, believed_mean
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.exact_places import stored_verdict
-from pknd.finding.search.matching.outsiders import Outsiders, has_all_words
+from pknd.finding.search.matching.exact_matches import check_phrases
+from pknd.finding.search.matching.hash_collisions import CollisionCheck
+from pknd.finding.search.matching.outsiders import OutsiderRanker, has_all_words
 from pknd.finding.search.matching.ratings import Ratings
-from pknd.finding.search.matching.reasons import Reasons
-from pknd.finding.search.matching.strangers import LeftOut
-from pknd.finding.search.matching.texts import TextOf, no_text
+from pknd.finding.search.matching.strangers import ExcludedDocuments
+from pknd.finding.search.matching.texts import TextLoader, no_text
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
@@ -40,10 +40,10 @@ from pknd.storage.store.records.lookup import (
     held_of_row,
 )
 
-_EXAMINED_AT_ONCE = 64
+_ROW_BATCH_SIZE = 64
 """Number of scored documents whose rows are loaded in one batch. Filters drop some of them."""
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
-_ROUNDING = 1e-9
+_ROUNDING_MARGIN = 1e-9
 _SPARE_PASSERS_BY = 20
 """Further matches of passers-by that are ranked. Then the search goes on among known people alone."""
 _MAX_TEXTS_READ = 1000
@@ -58,73 +58,75 @@ class LocalHit:
     `rank` includes trust, age and ratings for the user's own query, but not for a peer's.
     """
 
-    held: StoredRecord
+    stored: StoredRecord
     text_score: float
     confirmed: bool
     rank: Rank
 
     def with_score(self, score: float) -> LocalHit:
-        return LocalHit(self.held, score, self.confirmed, self.rank.with_text(score))
+        return LocalHit(self.stored, score, self.confirmed, self.rank.with_text(score))
 
 
 def statistics_of(
     db: sqlite3.Connection,
     query: Query,
     index: IndexReader | None = None,
-    left_out: LeftOut | None = None,
+    excluded: ExcludedDocuments | None = None,
 ) -> Statistics:
     """Count the documents, and those with each query word, to rank the user's own search results.
 
-    `left_out` are documents not to count. The counts cover sealed items, so they must never go to peers.
+    `excluded` are documents not to count. The counts cover sealed items, so they must never go to peers.
     """
-    return _statistics(db, query, index, left_out, public_only=False)
+    return _compute_statistics(db, query, index, excluded, public_only=False)
 
 
-def told_statistics(
+def statistics_for_peers(
     db: sqlite3.Connection,
     query: Query,
     index: IndexReader | None = None,
-    left_out: LeftOut | None = None,
+    excluded: ExcludedDocuments | None = None,
 ) -> Statistics:
     """Count the public documents, and those with each query word, to send to peers along with a query.
 
-    Released peers rank their answers by these counts, which are rounded. `left_out` are not counted.
+    Released peers rank their answers by these counts, which are rounded. `excluded` are not counted.
     """
-    return _statistics(db, query, index, left_out, public_only=True).as_told()
+    return _compute_statistics(db, query, index, excluded, public_only=True).as_told()
 
 
-def _statistics(
+def _compute_statistics(
     db: sqlite3.Connection,
     query: Query,
     index: IndexReader | None,
-    left_out: LeftOut | None,
+    excluded: ExcludedDocuments | None,
     *,
     public_only: bool,
 ) -> Statistics:
     index = index or IndexReader(db)
-    totals = None if left_out is None else left_out.totals(public_only=public_only)
-    if left_out is None or totals is None:
+    totals = None if excluded is None else excluded.totals(public_only=public_only)
+    if excluded is None or totals is None:
         totals = index.totals(public_only=public_only)
-        found = [index.frequency(term.stems, public_only=public_only) for term in query.terms]
+        frequencies = [index.frequency(term.stems, public_only=public_only) for term in query.terms]
     else:
-        found = [left_out.frequency(term.stems, index, public_only=public_only) for term in query.terms]
+        frequencies = [excluded.frequency(term.stems, index, public_only=public_only) for term in query.terms]
     if len(query.terms) > MAX_QUERY_WORDS:
         # A single letter in a long question is mostly somebody's initial, and no name such as C: how it is
         # written says nothing.
-        places = [place for place, term in enumerate(query.terms) if term.stems == term.local]
-        for place in places:
-            found[place] = totals.documents
-    return Statistics(totals.documents, believed_mean(totals.documents, totals.mean_length), tuple(found))
+        positions = [position for position, term in enumerate(query.terms) if term.stems == term.local]
+        for position in positions:
+            frequencies[position] = totals.documents
+    return Statistics(
+        totals.documents, believed_mean(totals.documents, totals.mean_length), tuple(frequencies)
+    )
 
 
-def local_query(
+def search_index(
     db: sqlite3.Connection,
     query: Query,
     statistics: Statistics,
     wanted: Filter,
     *,
     limit: int,
-    text_of: TextOf,
+    text_of: TextLoader,
     distances: Mapping[AuthorId, int],
     weights: Mapping[AuthorId, float] | None = None,
     colleagues: Colleagues = NO_COLLEAGUES,
@@ -132,7 +134,7 @@ def local_query(
     rank_weights: Weights = DEFAULT_WEIGHTS,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
     scored: Iterable[tuple[int, float]] | None = None,
-    outsiders: Outsiders | None = None,
+    outsiders: OutsiderRanker | None = None,
 ) -> list[LocalHit]:
     """Search the index, and return the exact best `limit` hits by rank.
 
@@ -152,9 +154,9 @@ def local_query(
 
     passers_by: list[LocalHit] = []
 
-    def standing(row: Row) -> float:
+    def rank_factor(row: Row) -> float:
         _, block, received, *_, scope = row
-        author, kind, claimed = glance_at(block)
+        author, kind, claimed_time = glance_at(block)
         if outsiders is not None and author not in distances and not scope:
             return rank_weights.most(rated=False)
         return rank(
@@ -163,83 +165,91 @@ def local_query(
             distance=record_distance(distances.get(author), in_circle=bool(colleagues and scope)),
             weight=weights.get(author),
             kind=kind,
-            claimed=claimed,
+            claimed=claimed_time,
             received=received,
             now=wanted.now,
             weights=rank_weights,
         ).score
 
-    best = _Best(limit, ratings, rank_weights, standing)
+    top_hits = _TopHits(limit, ratings, rank_weights, rank_factor)
     matches = (
-        Matches(db, query, statistics, index) if scored is None else sorted(scored, key=lambda one: -one[1])
+        Matches(db, query, statistics, index) if scored is None else sorted(scored, key=lambda pair: -pair[1])
     )
-    for hit in _matches(db, query, matches, wanted, text_of, best):
-        vain = is_withheld(db, hit.held, withheld)
-        ranked = rank_of(
-            db, hit, wanted.now, distances, weights, colleagues, ratings, rank_weights, asked_in_vain=vain
+    for hit in _filter_matches(db, query, matches, wanted, text_of, top_hits):
+        text_withheld = is_withheld(db, hit.stored, withheld)
+        hit_rank = rank_hit(
+            db,
+            hit,
+            wanted.now,
+            distances,
+            weights,
+            colleagues,
+            ratings,
+            rank_weights,
+            text_withheld=text_withheld,
         )
-        ranked = outsiders.ranked(ranked, hit.held) if outsiders else ranked
-        best.enter(found := LocalHit(hit.held, hit.text_score, hit.confirmed, ranked))
-        if outsiders and ranked.is_passer_by:
-            passers_by.append(found)
+        hit_rank = outsiders.adjust_rank(hit_rank, hit.stored) if outsiders else hit_rank
+        top_hits.add(ranked_hit := LocalHit(hit.stored, hit.text_score, hit.confirmed, hit_rank))
+        if outsiders and hit_rank.is_passer_by:
+            passers_by.append(ranked_hit)
             if len(passers_by) == limit + _SPARE_PASSERS_BY:
-                best.only = replace(wanted, strangers=outsiders.strangers())
-    hits = best.ordered()
-    exact = next((hit for hit in passers_by if has_all_words(hit.held.record, query)), None)
-    return hits if exact is None or exact in hits else [*hits, exact]
+                top_hits.narrowed_filter = replace(wanted, strangers=outsiders.strangers())
+    hits = top_hits.sorted_hits()
+    exact_hit = next((hit for hit in passers_by if has_all_words(hit.stored.record, query)), None)
+    return hits if exact_hit is None or exact_hit in hits else [*hits, exact_hit]
 
 
-class _Best:
+class _TopHits:
     """Heap of the best `limit` hits so far. It tells early which documents cannot get in, to skip them.
 
-    `standing` is a function that gives a database row's rank factor for trust in the author and for age.
+    `rank_factor` is a function that gives a database row's rank factor for trust in the author and for age.
     """
 
     def __init__(
-        self, limit: int, ratings: Ratings, weights: Weights, standing: Callable[[Row], float]
+        self, limit: int, ratings: Ratings, weights: Weights, rank_factor: Callable[[Row], float]
     ) -> None:
-        self._standing = standing
+        self._rank_factor = rank_factor
         self._limit = limit
         self.ratings = ratings
-        self.only: Filter | None = None
+        self.narrowed_filter: Filter | None = None
         """A narrower filter for the remaining matches."""
-        self._unrated = weights.most(rated=False)
-        self._rated = weights.most(rated=ratings.are_any)
-        self._held: list[tuple[float, int, LocalHit]] = []
+        self._max_unrated_factor = weights.most(rated=False)
+        self._max_rated_factor = weights.most(rated=ratings.has_ratings)
+        self._heap: list[tuple[float, int, LocalHit]] = []
 
-    def reaches(self, score: float) -> bool:
+    def is_score_enough(self, score: float) -> bool:
         """Tell whether any document with this text score could still enter the best hits."""
-        return len(self._held) < self._limit or score * self._rated >= self._held[0][0]
+        return len(self._heap) < self._limit or score * self._max_rated_factor >= self._heap[0][0]
 
-    def may_take(self, doc: int, score: float) -> bool:
+    def may_accept(self, doc: int, score: float) -> bool:
         """Tell whether a document with this text score could rank among the best hits, ratings included."""
-        if len(self._held) < self._limit or score * self._unrated >= self._held[0][0]:
+        if len(self._heap) < self._limit or score * self._max_unrated_factor >= self._heap[0][0]:
             return True
-        return self.reaches(score) and self.ratings.may_have(doc)
+        return self.is_score_enough(score) and self.ratings.may_be_rated(doc)
 
-    def may_take_row(self, row: Row, score: float) -> bool:
+    def may_accept_row(self, row: Row, score: float) -> bool:
         """Tell whether a row could rank among the best hits, given its text score, author and age.
 
         This check avoids decoding hundreds of old notes.
         """
-        if len(self._held) < self._limit or not self._unrated:
+        if len(self._heap) < self._limit or not self._max_unrated_factor:
             return True
-        return self.may_take(row[0], score) and self.may_take(
-            row[0], score * self._standing(row) / self._unrated * (1 + _ROUNDING)
+        return self.may_accept(row[0], score) and self.may_accept(
+            row[0], score * self._rank_factor(row) / self._max_unrated_factor * (1 + _ROUNDING_MARGIN)
         )
 
-    def enter(self, hit: LocalHit) -> None:
-        entry = (hit.rank.score, -hit.held.rowid, hit)
-        if len(self._held) < self._limit:
-            heappush(self._held, entry)
-        elif entry[:2] > self._held[0][:2]:
-            heapreplace(self._held, entry)
+    def add(self, hit: LocalHit) -> None:
+        entry = (hit.rank.score, -hit.stored.rowid, hit)
+        if len(self._heap) < self._limit:
+            heappush(self._heap, entry)
+        elif entry[:2] > self._heap[0][:2]:
+            heapreplace(self._heap, entry)
 
-    def ordered(self) -> list[LocalHit]:
-        return [hit for *_, hit in sorted(self._held, key=lambda entry: entry[:2], reverse=True)]
+    def sorted_hits(self) -> list[LocalHit]:
+        return [hit for *_, hit in sorted(self._heap, key=lambda entry: entry[:2], reverse=True)]
 
 
-def rank_of(
+def rank_hit(
     db: sqlite3.Connection,
     hit: LocalHit,
     now: int,
@@ -249,102 +259,102 @@ def rank_of(
     ratings: Ratings,
     rank_weights: Weights,
     *,
-    asked_in_vain: bool,
+    text_withheld: bool,
 ) -> Rank:
     """Compute a hit's rank from its text score, the user's trust in its author, its age and its ratings.
 
-    `asked_in_vain` means that the author was asked for the text and did not supply it. This lowers the rank.
+    `text_withheld` means that the author was asked for the text and did not supply it. This lowers the rank.
     """
-    record = hit.held.record
+    record = hit.stored.record
     return rank(
         hit.text_score,
         distance=record_distance(distances.get(record.author), in_circle=record.audience in colleagues),
         weight=weights.get(record.author),
-        claimed_long=is_claim(db, hit.held, distances),
-        asked_in_vain=asked_in_vain,
+        claimed_long=may_be_spam(db, hit.stored, distances),
+        asked_in_vain=text_withheld,
         kind=record.kind,
         claimed=record.time if record.dated is None else record.dated,
-        received=hit.held.received,
+        received=hit.stored.received,
         now=now,
-        ratings=ratings.of(record),
+        ratings=ratings.for_record(record),
         weights=rank_weights,
     )
 
 
-def is_claim(db: sqlite3.Connection, held: StoredRecord, distances: Mapping[AuthorId, int]) -> bool:
+def may_be_spam(db: sqlite3.Connection, stored: StoredRecord, distances: Mapping[AuthorId, int]) -> bool:
     """Tell whether an item may be spam: a stranger's sketch lists many words, with no local text to check.
 
     Always False for a user who trusts nobody, since all other authors are strangers to that user.
     """
-    record = held.record
+    record = stored.record
     return (
         record.author not in distances
         and len(distances) > 1
         and claims_much(record)
-        and not (held.rowid and is_complete(db, held.rowid))
+        and not (stored.rowid and is_complete(db, stored.rowid))
     )
 
 
-def is_withheld(db: sqlite3.Connection, held: StoredRecord, withheld: Mapping[int, Cid]) -> bool:
+def is_withheld(db: sqlite3.Connection, stored: StoredRecord, withheld: Mapping[int, Cid]) -> bool:
     """Tell whether an item's text is still missing after its author failed to supply it.
 
     `withheld` maps the row numbers of such items to their ids. The id is checked too, as rows are reused.
     """
-    return withheld.get(held.rowid) == held.record.id and not is_complete(db, held.rowid)
+    return withheld.get(stored.rowid) == stored.record.id and not is_complete(db, stored.rowid)
 
 
-def _matches(
+def _filter_matches(
     db: sqlite3.Connection,
     query: Query,
     matches: Iterable[tuple[int, float]],
-    wanted: Filter,
-    text_of: TextOf,
-    best: _Best,
+    filters: Filter,
+    text_of: TextLoader,
+    top_hits: _TopHits,
 ) -> Iterator[LocalHit]:
     """Turn (document, text score) `matches`, best first, into hits that pass the filters and quoted phrases.
 
-    Skip documents that cannot rank among `best`, the top hits so far.
+    Skip documents that cannot rank among `top_hits`, the top hits so far.
     """
     ordered = iter(matches)
     needs_text = bool(query.phrases or query.excluded_phrases)
     hashes = [*filter(None, map(phrase_hashes, query.phrases))]
     texts_read = 0
     # Documents that the caller has scored have their reason, and a phrase is one.
-    reasons = Reasons(query) if isinstance(matches, Matches) and not query.phrases else None
-    while part := list(islice(ordered, _EXAMINED_AT_ONCE)):
-        least = part[-1][1]
+    collision_check = CollisionCheck(query) if isinstance(matches, Matches) and not query.phrases else None
+    while batch := list(islice(ordered, _ROW_BATCH_SIZE)):
+        lowest_score = batch[-1][1]
         if hashes:
-            lacking = without_hashes(db, [doc for doc, _ in part], hashes)
-            part = [(doc, score) for doc, score in part if doc not in lacking]
-        best.ratings.look_at([doc for doc, _ in part])
-        part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
-        allowed = admitted(db, [doc for doc, _ in part], best.only or wanted)
-        for doc, score in part:
-            row = allowed.get(doc)
-            if row is None or not best.may_take_row(row, score):
+            without_phrases = without_hashes(db, [doc for doc, _ in batch], hashes)
+            batch = [(doc, score) for doc, score in batch if doc not in without_phrases]
+        top_hits.ratings.set_batch([doc for doc, _ in batch])
+        batch = [(doc, score) for doc, score in batch if top_hits.may_accept(doc, score)]
+        rows = filter_documents(db, [doc for doc, _ in batch], top_hits.narrowed_filter or filters)
+        for doc, score in batch:
+            row = rows.get(doc)
+            if row is None or not top_hits.may_accept_row(row, score):
                 continue
-            held = held_of_row(row)
-            if not isinstance(held.record.body, Item):
+            stored = held_of_row(row)
+            if not isinstance(stored.record.body, Item):
                 continue
-            if reasons is not None and not reasons.admit(db, held, text_of):
+            if collision_check is not None and not collision_check.is_real_match(db, stored, text_of):
                 continue
             confirmed = True
             if needs_text:
                 texts_read += 1
-                verdict = stored_verdict(
-                    db, held, query, text_of if texts_read <= _MAX_TEXTS_READ else no_text
+                verdict = check_phrases(
+                    db, stored, query, text_of if texts_read <= _MAX_TEXTS_READ else no_text
                 )
                 if verdict is False:
                     continue
                 confirmed = verdict is True
-            yield LocalHit(held, score, confirmed, Rank(score, 1.0, 1.0, 1.0))
-        if not best.reaches(least):
+            yield LocalHit(stored, score, confirmed, Rank(score, 1.0, 1.0, 1.0))
+        if not top_hits.is_score_enough(lowest_score):
             return
 
 
-def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> dict[int, Row]:
-    """Return the undecoded rows of the `docs` that may be shown and pass the filter `wanted`."""
-    clause, values = filter_clauses(wanted)
+def filter_documents(db: sqlite3.Connection, docs: Collection[int], filters: Filter) -> dict[int, Row]:
+    """Return the undecoded rows of the `docs` that may be shown and pass the filter `filters`."""
+    clause, values = filter_clauses(filters)
     rows = db.execute(
         # With an index SQLite would go through all records of a kind or author instead of the few rows.
         f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE rowid IN (SELECT value FROM json_each(?))"  # noqa: S608

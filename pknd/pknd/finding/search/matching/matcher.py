@@ -14,20 +14,20 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.comments import CommentsFound, with_commented
-from pknd.finding.search.matching.compound_parts import CompoundParts, by_parts
-from pknd.finding.search.matching.compounds import Parted, with_parted, with_parts
-from pknd.finding.search.matching.full_texts import scored_by_texts
-from pknd.finding.search.matching.leads import WithoutLeads
-from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, local_query, statistics_of
-from pknd.finding.search.matching.originals import without_originals
-from pknd.finding.search.matching.outsiders import Outsiders
-from pknd.finding.search.matching.query_parsing import ParsedQuery, understand
-from pknd.finding.search.matching.strangers import LeftOut, Strangers
-from pknd.finding.search.matching.texts import TextOf
-from pknd.finding.search.matching.typed_order import TypedOrder
-from pknd.finding.search.matching.whole_codes import with_whole_codes
-from pknd.finding.search.presenting.item_passages import passages_for
+from pknd.finding.search.matching.comments import CommentsByItem, merge_comment_matches
+from pknd.finding.search.matching.compound_parts import CompoundFinder, find_compound_hits
+from pknd.finding.search.matching.compounds import SplitCompound, add_part_terms, add_split_compound_hits
+from pknd.finding.search.matching.full_texts import rescore_by_full_texts
+from pknd.finding.search.matching.leads import HiddenLeadsCache
+from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, search_index, statistics_of
+from pknd.finding.search.matching.originals import drop_original_files
+from pknd.finding.search.matching.outsiders import OutsiderRanker
+from pknd.finding.search.matching.query_parsing import ParsedQuery, parse_and_expand
+from pknd.finding.search.matching.strangers import ExcludedDocuments, ExclusionCache
+from pknd.finding.search.matching.texts import TextLoader
+from pknd.finding.search.matching.typed_order import WordOrderBooster
+from pknd.finding.search.matching.whole_codes import boost_exact_codes
+from pknd.finding.search.presenting.item_passages import select_passages
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index.catalogue import Catalogue
@@ -36,7 +36,7 @@ from pknd.storage.store.index.restricted import ExtendedIndex, RestrictedIndex, 
 from pknd.storage.store.records.lookup import Filter, StoredRecord
 
 if TYPE_CHECKING:
-    from pknd.finding.search.meaning.ranking import Question
+    from pknd.finding.search.meaning.ranking import QueryEmbedding
 
 MAX_MATCHES = 4000
 """Matches examined when most of them are copies."""
@@ -46,13 +46,16 @@ _TEXT_ONLY = Weights({None: 1.0}, claim=1.0, ratings=0.0, age_share=0.0)
 
 
 @value_class
-class Matched:
-    """Hits, the best first. The documents in `by_parts` have a word of the query only within a compound."""
+class MatchResult:
+    """Hits, the best first.
+
+    The documents in `compound_docs` have a word of the query only within a compound.
+    """
 
     hits: Sequence[LocalHit]
     statistics: Statistics
-    by_parts: Collection[int]
-    comments: CommentsFound
+    compound_docs: Collection[int]
+    comments: CommentsByItem
 
 
 @value_class
@@ -61,116 +64,128 @@ class Matcher:
 
     db: sqlite3.Connection
     index: IndexReader
-    text_of: TextOf
-    parts: CompoundParts
+    text_of: TextLoader
+    compound_finder: CompoundFinder
     withheld: Mapping[int, Cid]
     view: PeopleView | None = None
     weights: Weights = _TEXT_ONLY
     default_lang: str = "en"
-    left_out: LeftOut | None = None
+    excluded: ExcludedDocuments | None = None
     finds_leads: bool = False
-    core: Callable[[], IndexReader] | None = None
+    index_without_leads: Callable[[], IndexReader] | None = None
     """The user's index without leads, if `index` has them."""
 
-    def interpret(
-        self, words: str, wanted: Filter, limit: int, *, as_typed: bool, is_remote: bool = False
+    def parse_query(
+        self, query_text: str, filters: Filter, limit: int, *, as_typed: bool, is_remote: bool = False
     ) -> ParsedQuery:
         """Parse and expand the typed words by this index. Raises BadQuery."""
         langs = {*self.index.languages(), self.default_lang}
         # Filters may leave few of the texts that have the whole words.
-        enough = limit if replace(wanted, now=0, authors_tags=False) == Filter() else MAX_MATCHES
-        return understand(
+        enough_hits = limit if replace(filters, now=0, authors_tags=False) == Filter() else MAX_MATCHES
+        return parse_and_expand(
             self.db,
             self.index,
-            words,
+            query_text,
             langs,
-            replace(wanted, leads=self.finds_leads),
+            replace(filters, leads=self.finds_leads),
             text_of=self.text_of,
             as_typed=as_typed,
             is_remote=is_remote,
-            suggests=self.view is not None,
-            widen=partial(self.parts.widened, self.db, self.index, langs=langs, limit=enough),
+            with_suggestions=self.view is not None,
+            widen=partial(
+                self.compound_finder.widen_query, self.db, self.index, langs=langs, limit=enough_hits
+            ),
         )
 
     def match(
         self,
         parsed_query: ParsedQuery,
-        wanted: Filter,
+        filters: Filter,
         limit: int,
         *,
         rescore: bool = True,
         in_comments: bool = False,
-        question: Question | None = None,
-    ) -> Matched:
-        """Find at least the best `limit` items. `question` is the embedding for a search by meaning."""
+        embedding: QueryEmbedding | None = None,
+    ) -> MatchResult:
+        """Find at least the best `limit` items. `embedding` is the embedding for a search by meaning."""
         db, text_of, query = self.db, self.text_of, parsed_query.query
-        by_words = partial(
-            Matcher._by_words,
+        match_by_words = partial(
+            Matcher._match_by_words,
             parsed_query=parsed_query,
-            wanted=wanted,
+            filters=filters,
             limit=limit,
             rescore=rescore,
             in_comments=in_comments,
         )
-        found = by_words(self)
-        if self.core and not (self.left_out and self.left_out.everything):
+        result = match_by_words(self)
+        if self.index_without_leads and not (self.excluded and self.excluded.all_totals):
             # A small home's statistics are those of its leads, which must not lower its own items.
-            found = _best_of(found, by_words(replace(self, index=self.core(), finds_leads=False)))
-        hits = found.hits
-        if question is not None:
-            wanted = replace(wanted, leads=self.finds_leads)
-            ranked = partial(self._ranker(), query, statistics=found.statistics, wanted=wanted, limit=limit)
-            hits = question.blended(
+            result = _merge_best_scores(
+                result, match_by_words(replace(self, index=self.index_without_leads(), finds_leads=False))
+            )
+        hits = result.hits
+        if embedding is not None:
+            filters = replace(filters, leads=self.finds_leads)
+            ranker = partial(
+                self._make_ranker(), query, statistics=result.statistics, wanted=filters, limit=limit
+            )
+            hits = embedding.blend_hits(
                 db,
                 hits,
                 query,
-                found.statistics,
-                wanted,
+                result.statistics,
+                filters,
                 index=self.index,
-                ranker=lambda scored: ranked(scored=scored),
+                ranker=lambda scored: ranker(scored=scored),
                 doubted=self.view.doubted if self.view else frozenset(),
                 limit=limit // 2 if rescore else limit,
             )
-        hits = sorted(without_originals(db, hits, text_of), key=lambda hit: -hit.rank.score)
-        return replace(found, hits=hits)
+        hits = sorted(drop_original_files(db, hits, text_of), key=lambda hit: -hit.rank.score)
+        return replace(result, hits=hits)
 
-    def _by_words(
-        self, parsed_query: ParsedQuery, wanted: Filter, limit: int, *, rescore: bool, in_comments: bool
-    ) -> Matched:
+    def _match_by_words(
+        self, parsed_query: ParsedQuery, filters: Filter, limit: int, *, rescore: bool, in_comments: bool
+    ) -> MatchResult:
         """Match by words alone. The hits are in no order."""
         db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, parsed_query.query
-        wanted = replace(wanted, leads=self.finds_leads)
-        statistics = statistics_of(db, query, index, self.left_out)
+        filters = replace(filters, leads=self.finds_leads)
+        statistics = statistics_of(db, query, index, self.excluded)
         doubted = view.doubted if view else frozenset()
-        ranked_for = partial(self._ranker(), statistics=statistics, wanted=wanted, limit=limit)
-        ranked = partial(ranked_for, query)
-        hits, compounded = ranked(), {}
-        comments: CommentsFound = {}
+        ranker = partial(self._make_ranker(), statistics=statistics, wanted=filters, limit=limit)
+        query_ranker = partial(ranker, query)
+        hits, compound_hits = query_ranker(), {}
+        comments: CommentsByItem = {}
         if rescore:
-            hits = scored_by_texts(db, hits, query, statistics, text_of=text_of, doubted=doubted, index=index)
-        hits = with_parted(db, hits, parsed_query.parted, query, statistics, ranked)
-        if wider := parsed_query.wider:
-            compounded = by_parts(db, index, hits, query, wider, ranked, text_of=text_of, limit=limit)
-            hits = [*({hit.held.rowid: hit for hit in hits} | compounded).values()]
-        hits = TypedOrder(query, statistics).applied(db, index, hits, text_of, ranked_for)
+            hits = rescore_by_full_texts(
+                db, hits, query, statistics, text_of=text_of, doubted=doubted, index=index
+            )
+        hits = add_split_compound_hits(
+            db, hits, parsed_query.split_compounds, query, statistics, query_ranker
+        )
+        if widened_query := parsed_query.widened_query:
+            compound_hits = find_compound_hits(
+                db, index, hits, query, widened_query, query_ranker, text_of=text_of, limit=limit
+            )
+            hits = [*({hit.stored.rowid: hit for hit in hits} | compound_hits).values()]
+        hits = WordOrderBooster(query, statistics).boost_hits(db, index, hits, text_of, ranker)
         if in_comments and view:
-            hits, comments = with_commented(
+            hits, comments = merge_comment_matches(
                 db,
                 hits,
                 query,
                 statistics,
-                wanted,
+                filters,
                 view,
                 index=index,
                 text_of=text_of,
                 rank_weights=self.weights,
             )
-        hits = with_whole_codes(db, hits, query, text_of, ranked_for)
-        return Matched(hits, statistics, compounded.keys(), comments)
+        hits = boost_exact_codes(db, hits, query, text_of, ranker)
+        return MatchResult(hits, statistics, compound_hits.keys(), comments)
 
-    def _ranker(self) -> Callable[..., list[LocalHit]]:
+    def _make_ranker(self) -> Callable[..., list[LocalHit]]:
         ranker = partial(
-            local_query,
+            search_index,
             self.db,
             index=self.index,
             text_of=self.text_of,
@@ -179,7 +194,7 @@ class Matcher:
         )
         if (view := self.view) is None:
             return partial(ranker, distances={})
-        outsiders = Outsiders(self.db, view, self.weights, self.finds_leads)
+        outsiders = OutsiderRanker(self.db, view, self.weights, self.finds_leads)
         return partial(
             ranker,
             distances=view.steps,
@@ -189,61 +204,71 @@ class Matcher:
         )
 
 
-def _best_of(whole: Matched, core: Matched) -> Matched:
+def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> MatchResult:
     """Give each item the better of two scores. These compare by their relevance, as peers' hits do."""
-    scale = sum(whole.statistics.weights()) / (sum(core.statistics.weights()) or 1.0)
-    hits = {hit.held.rowid: hit for hit in whole.hits}
-    for hit in core.hits:
+    scale = sum(with_leads.statistics.weights()) / (sum(without_leads.statistics.weights()) or 1.0)
+    hits = {hit.stored.rowid: hit for hit in with_leads.hits}
+    for hit in without_leads.hits:
         scaled = hit.with_score(hit.rank.text * scale)
-        other = hits.get(hit.held.rowid)
+        other = hits.get(hit.stored.rowid)
         if other is None or scaled.rank.score > other.rank.score:
-            hits[hit.held.rowid] = scaled
-    by_parts = {*whole.by_parts, *core.by_parts}
-    return Matched([*hits.values()], whole.statistics, by_parts, {**core.comments, **whole.comments})
+            hits[hit.stored.rowid] = scaled
+    compound_docs = {*with_leads.compound_docs, *without_leads.compound_docs}
+    return MatchResult(
+        [*hits.values()],
+        with_leads.statistics,
+        compound_docs,
+        {**without_leads.comments, **with_leads.comments},
+    )
 
 
-class Matchers:
+class MatcherFactory:
     """Maker of matchers, with their shared caches. `withheld` lists the items whose texts never came."""
 
     def __init__(self, withheld: Callable[[], Mapping[int, Cid]] = lambda: NONE_WITHHELD) -> None:
         self._withheld = withheld
         self.catalogue = Catalogue()
-        self.without_leads = WithoutLeads(self.catalogue)
-        self._parts = CompoundParts()
-        self._strangers = Strangers(self.catalogue)
+        self.hidden_leads = HiddenLeadsCache(self.catalogue)
+        self._compound_finder = CompoundFinder()
+        self._exclusions = ExclusionCache(self.catalogue)
 
     def for_user(
         self,
         db: sqlite3.Connection,
         view: PeopleView,
         config: Config,
-        text_of: TextOf,
+        text_of: TextLoader,
         *,
         leads: bool = False,
     ) -> Matcher:
         """Search all that the user has, with or without `leads`, and rank by trust and ratings too."""
-        core = partial(self.without_leads.index, db, view)
-        left_out = self._strangers.left_out(db, view.steps, withheld := self._withheld())
+        index_without_leads = partial(self.hidden_leads.index_without_leads, db, view)
+        excluded = self._exclusions.find_excluded(db, view.steps, withheld := self._withheld())
         return Matcher(
             db,
-            ExtendedIndex(db, core) if leads else core(),
+            ExtendedIndex(db, index_without_leads) if leads else index_without_leads(),
             text_of,
-            self._parts,
+            self._compound_finder,
             withheld,
             view,
             config.rank_weights,
             config.lang,
-            left_out,
+            excluded,
             finds_leads=leads,
-            core=core if leads else None,
+            index_without_leads=index_without_leads if leads else None,
         )
 
-    def within(
-        self, db: sqlite3.Connection, subset: Subset, text_of: TextOf, *, leads: bool = False
+    def for_subset(
+        self, db: sqlite3.Connection, subset: Subset, text_of: TextLoader, *, leads: bool = False
     ) -> Matcher:
         """Search as if the home held only a subset, and had no trust, ratings or comments."""
         return Matcher(
-            db, RestrictedIndex(db, subset), text_of, self._parts, self._withheld(), finds_leads=leads
+            db,
+            RestrictedIndex(db, subset),
+            text_of,
+            self._compound_finder,
+            self._withheld(),
+            finds_leads=leads,
         )
 
 
@@ -252,21 +277,25 @@ def matching_passages(
     items: Sequence[StoredRecord],
     parsed_query: ParsedQuery,
     statistics: Statistics,
-    compounded: Collection[int],
-    text_of: TextOf,
-    question: Question | None = None,
+    compound_docs: Collection[int],
+    text_of: TextLoader,
+    embedding: QueryEmbedding | None = None,
 ) -> dict[Cid, Passage | None]:
     """Pick each item's passage, by the form in which it has the query's words."""
-    by_form = defaultdict[tuple[bool, tuple[Parted, ...]], list[StoredRecord]](list)
-    for held in items:
-        parted = tuple(word for word in parsed_query.parted if held.rowid in word.docs)
-        by_form[held.rowid in compounded, parted].append(held)
-    found = {}
-    for (is_part, parted), alike in by_form.items():
-        wider = parsed_query.wider if is_part else None
-        query, counts = with_parts(wider or parsed_query.query, parted, statistics)
-        for held, passage in zip(alike, passages_for(db, alike, query, counts, text_of), strict=True):
-            found[held.record.id] = (
-                question.passage(db, held, query, passage, text_of) if question else passage
+    by_form = defaultdict[tuple[bool, tuple[SplitCompound, ...]], list[StoredRecord]](list)
+    for stored in items:
+        split_compounds = tuple(word for word in parsed_query.split_compounds if stored.rowid in word.docs)
+        by_form[stored.rowid in compound_docs, split_compounds].append(stored)
+    passages = {}
+    for (in_compound, split_compounds), group in by_form.items():
+        widened_query = parsed_query.widened_query if in_compound else None
+        query, form_statistics = add_part_terms(
+            widened_query or parsed_query.query, split_compounds, statistics
+        )
+        for stored, passage in zip(
+            group, select_passages(db, group, query, form_statistics, text_of), strict=True
+        ):
+            passages[stored.record.id] = (
+                embedding.choose_passage(db, stored, query, passage, text_of) if embedding else passage
             )
-    return found
+    return passages

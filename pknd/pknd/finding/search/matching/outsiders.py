@@ -16,28 +16,28 @@ from pknd.storage.store.records.supplied import copy_of
 
 
 @value_class
-class Outsiders:
+class OutsiderRanker:
     db: sqlite3.Connection
     view: PeopleView
     weights: Weights
     with_leads: bool = True
     """A partner stands behind a lead's items, as only in a query."""
 
-    def ranked(self, rank: Rank, held: StoredRecord, supplier: AuthorId | None = None) -> Rank:
+    def adjust_rank(self, rank: Rank, stored: StoredRecord, supplier: AuthorId | None = None) -> Rank:
         """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
-        record, view = held.record, self.view
+        record, view = stored.record, self.view
         if record.author in view.steps or record.audience in view.circles:
             return rank
         if supplier not in view.steps and (copy := copy_of(self.db, record.item_id)):
             supplier = copy.supplier if copy.author == record.author else None
-        if self.with_leads and supplier not in view.steps and not held.scope:
+        if self.with_leads and supplier not in view.steps and not stored.scope:
             supplier = next(iter(view.leads.get(record.author, ())), None)
         if supplier is not None and supplier in view.steps:
-            return self.supplied(rank, supplier)
-        is_known = record.author in view.known or is_introduced(self.db, held.rowid)
+            return self.rank_by_supplier(rank, supplier)
+        is_known = record.author in view.known or is_introduced(self.db, stored.rowid)
         return rank if is_known else as_passer_by(rank, self.weights)
 
-    def supplied(self, rank: Rank, supplier: AuthorId) -> Rank:
+    def rank_by_supplier(self, rank: Rank, supplier: AuthorId) -> Rank:
         steps = self.view.steps[supplier]
         return as_supplied(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
 

@@ -23,7 +23,7 @@ from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
 from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.presenting.hints import typed_filters
+from pknd.finding.search.presenting.hints import filters_as_typed
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.periods import checked_period
@@ -35,19 +35,19 @@ from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.retract import retraction_against, retraction_of
 
 
-def interpret_request(
+def parse_request(
     matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
 ) -> tuple[ParsedQuery, Filter]:
     """Read the words and the filters of the user's query. Raises DomainError."""
     typed = TypedFilters()
     try:
-        words, typed = split_filters(request.query)
-        wanted = wanted_by(matcher.db, view, request, typed, now, names)
-        return matcher.interpret(words, wanted, request.limit, as_typed=request.as_typed), wanted
+        query_text, typed = split_filters(request.query)
+        filters = build_filter(matcher.db, view, request, typed, now, names)
+        return matcher.parse_query(query_text, filters, request.limit, as_typed=request.as_typed), filters
     except BadQuery as error:
-        if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
+        if isinstance(error, EmptyQuery) and (filter_values := filters_as_typed(request, typed)):
             message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
-            raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
+            raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filter_values)) from error
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
 
 
@@ -58,15 +58,15 @@ def may_find_leads(
     if not (view.leads and request.leads):
         return False
     try:
-        words, typed = split_filters(request.query)
+        query_text, typed = split_filters(request.query)
     except BadQuery:
         return False
-    wanted = wanted_by(db, view, request, typed, now, names)
-    is_any_author = wanted.author is None or wanted.author in view.leads
-    return is_any_author and wanted.audience in (None, PUBLIC) and not has_phrase(words)
+    filters = build_filter(db, view, request, typed, now, names)
+    is_any_author = filters.author is None or filters.author in view.leads
+    return is_any_author and filters.audience in (None, PUBLIC) and not has_phrase(query_text)
 
 
-def wanted_by(
+def build_filter(
     db: sqlite3.Connection,
     view: PeopleView,
     request: QueryRequest,
@@ -91,8 +91,8 @@ def wanted_by(
     authors = {
         find_author(db, view, name, names) for name in (request.author, typed.author) if name is not None
     }
-    kinds = {str(one) for one in (request.kind, typed.kind) if one is not None}
-    times = [one for one in (request.since, _moment(typed.since, now)) if one is not None]
+    kinds = {str(kind) for kind in (request.kind, typed.kind) if kind is not None}
+    times = [time for time in (request.since, _parse_since(typed.since, now)) if time is not None]
     if len(authors) > 1 or len(kinds) > 1:
         raise DomainError(
             ErrorCode.BAD_QUERY, "a result has only one author and one kind", "leave out all but one"
@@ -112,34 +112,39 @@ def wanted_by(
         dated_from=checked_period(request.dated_from, now),
         dated_until=checked_period(request.dated_until, now),
         folder=None if request.folder is None else checked_folder(request.folder).rstrip("/"),
-        sections=tuple(one.id for one in view.sections_of(audience)) if audience and request.sections else (),
+        sections=tuple(section.id for section in view.sections_of(audience))
+        if audience and request.sections
+        else (),
     )
 
 
-def admits(wanted: Filter, record: Record) -> bool:
+def passes_filter(filters: Filter, record: Record) -> bool:
     """Tell whether a record passes a query's filters, such as author or tag. It need not be stored."""
     item = record.body
     if not isinstance(item, Item) or not record.understood:
         return False
     tags = {tag.casefold() for tag in item.tags}
     return (
-        (wanted.author is None or record.author == wanted.author)
-        and (wanted.audience is None or (record.audience or PUBLIC) in (wanted.audience, *wanted.sections))
-        and (wanted.folder is None or f"{item.path or ''}/".startswith(wanted.folder + "/"))
-        and (wanted.kind is None or record.kind == wanted.kind)
-        and (wanted.since is None or record.time >= wanted.since)
-        and (wanted.dated_from is None or _own_day(record) >= wanted.dated_from)
-        and (wanted.dated_until is None or _own_day(record)[: len(wanted.dated_until)] <= wanted.dated_until)
-        and record.time <= wanted.now + MAX_AHEAD_MS
-        and (record.expires is None or record.expires > wanted.now)
+        (filters.author is None or record.author == filters.author)
+        and (filters.audience is None or (record.audience or PUBLIC) in (filters.audience, *filters.sections))
+        and (filters.folder is None or f"{item.path or ''}/".startswith(filters.folder + "/"))
+        and (filters.kind is None or record.kind == filters.kind)
+        and (filters.since is None or record.time >= filters.since)
+        and (filters.dated_from is None or _record_date(record) >= filters.dated_from)
+        and (
+            filters.dated_until is None
+            or _record_date(record)[: len(filters.dated_until)] <= filters.dated_until
+        )
+        and record.time <= filters.now + MAX_AHEAD_MS
+        and (record.expires is None or record.expires > filters.now)
         and all(
-            any(have == t or have.startswith(t + "/") for have in tags)
-            for t in map(str.casefold, wanted.tags)
+            any(item_tag == required_tag or item_tag.startswith(required_tag + "/") for item_tag in tags)
+            for required_tag in map(str.casefold, filters.tags)
         )
     )
 
 
-def _own_day(record: Record) -> str:
+def _record_date(record: Record) -> str:
     time = record.time if record.dated is None else record.dated
     try:
         moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time)
@@ -148,7 +153,7 @@ def _own_day(record: Record) -> str:
         return "0000" if time < 0 else "9999"
 
 
-def taken_back(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:
+def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:
     """Return the ids of the unstored `records` that are locally known to be retracted or replaced.
 
     A peer that answers with such a record is out of date or dishonest.
@@ -167,7 +172,7 @@ def _can_be_stored(text: str) -> bool:
     return all(category(char) not in ("Cc", "Cs") for char in text)
 
 
-def _moment(text: str | None, now: int) -> int | None:
+def _parse_since(text: str | None, now: int) -> int | None:
     if text is None:
         return None
     try:

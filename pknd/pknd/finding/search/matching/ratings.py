@@ -14,7 +14,7 @@ from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues
 from pknd.storage.store.records.remarks import COUNTS
 from pknd.storage.store.rows import select_in
 
-_Given: TypeAlias = tuple[bytes, int]
+_Rating: TypeAlias = tuple[bytes, int]
 """Author and value of a rating."""
 _Row: TypeAlias = tuple[bytes, bytes, int, int, int | None]
 _MAX_RATINGS_PER_ITEM = 50
@@ -41,103 +41,108 @@ class Ratings:
         colleagues: Colleagues = NO_COLLEAGUES,
     ) -> None:
         self._db = db
-        self._weights = {**weights, **{author: 1.0 for author, far in distances.items() if far == 0}}
+        self._weights = {
+            **weights,
+            **{author: 1.0 for author, distance in distances.items() if distance == 0},
+        }
         self._colleagues = colleagues
-        self._near = set(self._weights).union(*colleagues.values())
-        self._when = {"now": now, "latest": now + MAX_AHEAD_MS}
-        raters = db.execute("SELECT DISTINCT author FROM rating") if self._near else ()
-        self._raters = [author for (author,) in raters if author in self._near]
-        self.are_any = bool(self._raters)
+        self._known_people = set(self._weights).union(*colleagues.values())
+        self._time_bounds = {"now": now, "latest": now + MAX_AHEAD_MS}
+        raters = db.execute("SELECT DISTINCT author FROM rating") if self._known_people else ()
+        self._raters = [author for (author,) in raters if author in self._known_people]
+        self.has_ratings = bool(self._raters)
         """Whether somebody within the horizon has rated anything."""
-        self._left = len(self._near)
-        self._by_near: Mapping[bytes, list[_Given]] | None = None
-        self._rated: set[bytes] = set()
-        self._listed: bool | None = None
-        self._looked_at: Collection[int] = ()
-        self._have: Collection[int] | None = None
+        self._read_budget = len(self._known_people)
+        self._ratings_by_item: Mapping[bytes, list[_Rating]] | None = None
+        self._rated_items: set[bytes] = set()
+        self._is_scan_complete: bool | None = None
+        self._batch: Collection[int] = ()
+        self._rated_in_batch: Collection[int] | None = None
 
-    def of(self, record: Record) -> list[tuple[float, int]]:
+    def for_record(self, record: Record) -> list[tuple[float, int]]:
         """Return (weight, value) of each rating of an item by a person within the horizon or in its circle.
 
         The author's own rating is left out.
         """
-        if not self.are_any:
+        if not self.has_ratings:
             return []
         members = self._colleagues.get(record.audience or "", ())
         return [
             (1.0 if author in members else self._weights[AuthorId(author)], value)
-            for author, value in sorted(self._about(record.item_id))
+            for author, value in sorted(self._item_ratings(record.item_id))
             if author != record.author and (author in members or author in self._weights)
         ]
 
-    def look_at(self, docs: Collection[int]) -> None:
+    def set_batch(self, docs: Collection[int]) -> None:
         """Set the documents that will be checked for ratings next, so that one lookup covers them all."""
-        self._looked_at, self._have = docs, None
+        self._batch, self._rated_in_batch = docs, None
 
-    def may_have(self, doc: int) -> bool:
+    def may_be_rated(self, doc: int) -> bool:
         """Tell whether a person within the horizon may have rated `doc`.
 
         Always True if there are too many ratings to scan.
         """
-        if self._have is None:
-            self._have = self._found_among(self._looked_at)
-        return doc in self._have
+        if self._rated_in_batch is None:
+            self._rated_in_batch = self._find_rated_docs(self._batch)
+        return doc in self._rated_in_batch
 
-    def _found_among(self, docs: Collection[int]) -> Collection[int]:
-        if not self.are_any:
+    def _find_rated_docs(self, docs: Collection[int]) -> Collection[int]:
+        if not self.has_ratings:
             return ()
-        if self._listed is None:
+        if self._is_scan_complete is None:
             # Once for a query, whatever comes out.
-            self._listed = self._list()
-        if not self._listed:
+            self._is_scan_complete = self._scan_rated_items()
+        if not self._is_scan_complete:
             return frozenset(docs)
         rows = select_in(self._db, "SELECT rowid, item FROM record WHERE rowid IN", list(docs))
-        return {cast(int, doc) for doc, item in rows if item in self._rated}
+        return {cast(int, doc) for doc, item in rows if item in self._rated_items}
 
-    def _list(self) -> bool:
+    def _scan_rated_items(self) -> bool:
         """Collect the ids of the rated items.
 
         Return False if there are more than `_MAX_SCANNED_RATINGS` ratings.
         """
-        said = 0
+        rating_count = 0
         for author in self._raters:
             rows = self._db.execute(
                 "SELECT item FROM rating WHERE author = ? LIMIT ?",
-                (author, _MAX_SCANNED_RATINGS + 1 - said),
+                (author, _MAX_SCANNED_RATINGS + 1 - rating_count),
             ).fetchall()
-            said += len(rows)
-            if said > _MAX_SCANNED_RATINGS:
+            rating_count += len(rows)
+            if rating_count > _MAX_SCANNED_RATINGS:
                 return False
-            self._rated.update(item for (item,) in rows)
+            self._rated_items.update(item for (item,) in rows)
         return True
 
-    def _about(self, item: Cid) -> Iterable[_Given]:
-        if self._by_near is not None:
-            return self._by_near.get(item, ())
-        most = max(_MAX_RATINGS_PER_ITEM, self._left)
-        [said] = self._db.execute(
-            "SELECT count(*) FROM (SELECT 1 FROM rating WHERE item = ? LIMIT ?)", (item, most + 1)
+    def _item_ratings(self, item: Cid) -> Iterable[_Rating]:
+        if self._ratings_by_item is not None:
+            return self._ratings_by_item.get(item, ())
+        limit = max(_MAX_RATINGS_PER_ITEM, self._read_budget)
+        [rating_count] = self._db.execute(
+            "SELECT count(*) FROM (SELECT 1 FROM rating WHERE item = ? LIMIT ?)", (item, limit + 1)
         ).fetchone()
-        if said > most:
-            return self._of_near().get(item, ())
-        if said > _MAX_RATINGS_PER_ITEM:
-            self._left -= said
+        if rating_count > limit:
+            return self._load_all_ratings().get(item, ())
+        if rating_count > _MAX_RATINGS_PER_ITEM:
+            self._read_budget -= rating_count
         return self._db.execute(
             f"SELECT author, value FROM rating WHERE item = :item AND {COUNTS}",  # noqa: S608
-            {"item": item, **self._when},
+            {"item": item, **self._time_bounds},
         ).fetchall()
 
-    def _of_near(self) -> Mapping[bytes, list[_Given]]:
-        if self._by_near is None:
-            found: dict[bytes, list[_Given]] = defaultdict(list)
+    def _load_all_ratings(self) -> Mapping[bytes, list[_Rating]]:
+        if self._ratings_by_item is None:
+            by_item: dict[bytes, list[_Rating]] = defaultdict(list)
             rows = select_in(
                 self._db,
                 "SELECT item, author, value, time, expires FROM rating WHERE author IN",
-                list(self._near),
+                list(self._known_people),
             )
             for row in rows:
                 item, author, value, time, expires = cast(_Row, row)
-                if time <= self._when["latest"] and (expires is None or expires > self._when["now"]):
-                    found[item].append((author, value))
-            self._by_near = found
-        return self._by_near
+                if time <= self._time_bounds["latest"] and (
+                    expires is None or expires > self._time_bounds["now"]
+                ):
+                    by_item[item].append((author, value))
+            self._ratings_by_item = by_item
+        return self._ratings_by_item

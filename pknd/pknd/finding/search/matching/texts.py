@@ -24,14 +24,14 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.recognised import recognised_in
 from pknd.storage.store.sources.web_pages import web_page_text
 
-TEXT_BYTES = 512 * 1024
+FIRST_READ_BYTES = 512 * 1024
 """Bytes of a text that are read at first. The rest is read if the index points there."""
 
 
-REMEMBERED_CHARS = 4 * 1024 * 1024
+MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
-TextOf = Callable[[sqlite3.Connection, StoredRecord], str | None]
-"""Function that returns the visible text of an item, at most its first `TEXT_BYTES`; None if it is not
+TextLoader = Callable[[sqlite3.Connection, StoredRecord], str | None]
+"""Function that returns the visible text of an item, at most its first `FIRST_READ_BYTES`; None if it is not
 here."""
 
 
@@ -41,8 +41,8 @@ class PartialText(str):
     __slots__ = ()
 
 
-class Beginning(PartialText):
-    """The first `TEXT_BYTES` of a text, with the function that reads all that the index has."""
+class TextPrefix(PartialText):
+    """The first `FIRST_READ_BYTES` of a text, with the function that reads all that the index has."""
 
     read_all: Callable[[sqlite3.Connection], str | None]
 
@@ -55,87 +55,89 @@ class ScannedPages(PartialText):
 
 def is_searchable(text: str | None) -> bool:
     """Tell whether this computer has all the words of a text that any index would have."""
-    return text is not None and (isinstance(text, Beginning) or not isinstance(text, PartialText))
+    return text is not None and (isinstance(text, TextPrefix) or not isinstance(text, PartialText))
 
 
-def whole_text(db: sqlite3.Connection, text: str) -> str:
-    return (text.read_all(db) or text) if isinstance(text, Beginning) else text
+def load_full_text(db: sqlite3.Connection, text: str) -> str:
+    return (text.read_all(db) or text) if isinstance(text, TextPrefix) else text
 
 
-class Texts:
+class ItemTextReader:
     """Reader of item texts for search. `for_peers` omits saved web pages, so they are not quoted to peers."""
 
     def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
         self._for_peers = for_peers
         self._files = files
 
-    def of(self, db: sqlite3.Connection, held: StoredRecord) -> str | None:
+    def read_text(self, db: sqlite3.Connection, stored: StoredRecord) -> str | None:
         """Return the visible text of an item; None if it is not here."""
-        return self._read(db, held, is_whole=False)
+        return self._read(db, stored, in_full=False)
 
-    def _read(self, db: sqlite3.Connection, held: StoredRecord, *, is_whole: bool) -> str | None:
-        item, most = held.record.body, ANALYSED_TEXT_BYTES if is_whole else TEXT_BYTES
-        if (words := recognised_in(db, held.record)).paragraphs:
-            return _with_recognised(db, held, words)
-        found = document_of(held.record) and document_text(db, held.rowid, most=0 if is_whole else most)
-        if found and found.text:
+    def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
+        item, max_bytes = stored.record.body, ANALYSED_TEXT_BYTES if in_full else FIRST_READ_BYTES
+        if (recognised := recognised_in(db, stored.record)).paragraphs:
+            return _recognised_text(db, stored, recognised)
+        extracted = document_of(stored.record) and document_text(
+            db, stored.rowid, most=0 if in_full else max_bytes
+        )
+        if extracted and extracted.text:
             # The cut may have taken a part of a character.
-            is_cut = not is_whole and len(found.text.encode()) > most - 4
-            return self._beginning(found.text, held) if is_cut else found.text
-        text = read_text(db, self._files, held, most=most)
-        if isinstance(item, Item) and has_page(held.record):
-            web_page = None if self._for_peers else web_page_text(db, held.record)
-            both = f"{text or ''}\n\n{without_heading(web_page or item.excerpt, item.title)}".strip()
-            return PartialText(both) if web_page is None else both
+            is_truncated = not in_full and len(extracted.text.encode()) > max_bytes - 4
+            return self._make_prefix(extracted.text, stored) if is_truncated else extracted.text
+        text = read_text(db, self._files, stored, most=max_bytes)
+        if isinstance(item, Item) and has_page(stored.record):
+            web_page = None if self._for_peers else web_page_text(db, stored.record)
+            combined = f"{text or ''}\n\n{without_heading(web_page or item.excerpt, item.title)}".strip()
+            return PartialText(combined) if web_page is None else combined
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
         text = seen_text(text, item.payload.type)
-        if item.payload.size <= most:
+        if item.payload.size <= max_bytes:
             return text
-        if isinstance(text, Transcript) and not is_whole:
+        if isinstance(text, Transcript) and not in_full:
             # Later cues decide which names are speakers.
-            return self._read(db, held, is_whole=True)
-        return PartialText(text) if is_whole else self._beginning(text, held)
+            return self._read(db, stored, in_full=True)
+        return PartialText(text) if in_full else self._make_prefix(text, stored)
 
-    def _beginning(self, text: str, held: StoredRecord) -> Beginning:
-        beginning = Beginning(text)
-        beginning.read_all = partial(self._read, held=held, is_whole=True)
-        return beginning
-
-
-def _with_recognised(db: sqlite3.Connection, held: StoredRecord, words: Recognised) -> str:
-    if (kind := kind_of(held.record)) == SPEECH:
-        return transcript_of([Paragraph(*one) for one in words.paragraphs])
-    if extracted := document_text(db, held.rowid):
-        return words.joined(kind, extracted.text)
-    return (ScannedPages if counted_sketch(body_of(held.record)) else str)(words.joined(kind))
+    def _make_prefix(self, text: str, stored: StoredRecord) -> TextPrefix:
+        prefix = TextPrefix(text)
+        prefix.read_all = partial(self._read, stored=stored, in_full=True)
+        return prefix
 
 
-def indexed_item(db: sqlite3.Connection, held: StoredRecord) -> Item:
+def _recognised_text(db: sqlite3.Connection, stored: StoredRecord, recognised: Recognised) -> str:
+    if (kind := kind_of(stored.record)) == SPEECH:
+        return transcript_of([Paragraph(*paragraph) for paragraph in recognised.paragraphs])
+    if extracted := document_text(db, stored.rowid):
+        return recognised.joined(kind, extracted.text)
+    return (ScannedPages if counted_sketch(body_of(stored.record)) else str)(recognised.joined(kind))
+
+
+def indexed_item(db: sqlite3.Connection, stored: StoredRecord) -> Item:
     """Return an item in the language of its index entries. A recording has that of its recognised words."""
-    if (item := body_of(held.record)).lang is not None or kind_of(held.record) is None:
+    if (item := body_of(stored.record)).lang is not None or kind_of(stored.record) is None:
         return item
-    row = db.execute("SELECT lang FROM document WHERE doc = ?", (held.rowid,)).fetchone()
+    row = db.execute("SELECT lang FROM document WHERE doc = ?", (stored.rowid,)).fetchone()
     return replace(item, lang=row[0]) if row and row[0] else item
 
 
-def no_text(_db: sqlite3.Connection, _held: StoredRecord) -> None:
-    """Stand in for a `TextOf` where no text is to be read."""
+def no_text(_db: sqlite3.Connection, _stored: StoredRecord) -> None:
+    """Stand in for a `TextLoader` where no text is to be read."""
 
 
-def once_read(text_of: TextOf) -> TextOf:
+def cached_text_loader(text_of: TextLoader) -> TextLoader:
     """Add a cache to the text loader `text_of`, because one search needs the same text several times."""
-    known: dict[Cid, str] = {}
-    left = REMEMBERED_CHARS
+    cache: dict[Cid, str] = {}
+    chars_left = MAX_CACHED_CHARS
 
-    def of(db: sqlite3.Connection, held: StoredRecord) -> str | None:
-        nonlocal left
-        text = known.get(held.record.id)
+    def load_text(db: sqlite3.Connection, stored: StoredRecord) -> str | None:
+        nonlocal chars_left
+        text = cache.get(stored.record.id)
         if text is None:
-            text = text_of(db, held)
-            if text is not None and len(text) <= left:
-                known[held.record.id] = text
-                left -= len(text)
+            text = text_of(db, stored)
+            if text is not None and len(text) <= chars_left:
+                cache[stored.record.id] = text
+                chars_left -= len(text)
         return text
 
-    return of
+    return load_text

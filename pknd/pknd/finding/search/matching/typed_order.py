@@ -18,117 +18,127 @@ from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import AMBIGUOUS_WORDS
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
-from pknd.finding.search.matching.exact_places import as_typed_pattern, occurs
+from pknd.finding.search.matching.exact_matches import as_typed_pattern, item_has_pattern
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.texts import TextOf
+from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.term_vectors import passages_of, with_hashes, without_hashes
 from pknd.storage.store.records.lookup import StoredRecord
 
-_IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
+_IN_TEXT_BOOST, _IN_TITLE_BOOST, _WHOLE_TITLE_BOOST = 2.0, 2.5, 5.0
 """Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
 _MAX_EXAMINED_TEXTS = 64
 """The newest texts with all the words. There is no limit for a query whose dashes may hide its text."""
 _MIN_SCORE = 1e-6
 
 
-class TypedOrder:
+class WordOrderBooster:
     def __init__(self, query: Query, statistics: Statistics) -> None:
         self._query, self._statistics = query, statistics
         self._pattern = as_typed_pattern(query)
         self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
-        self._is_common = all(map(stop_languages, query.words))
+        self._only_stop_words = all(map(stop_languages, query.words))
         self._has_dashes = bool(query.excluded) or " -" in f" {query.text}"
-        self._has_order = len(self._pattern.hashes) > HASH_BYTES or self._has_dashes
+        self._order_matters = len(self._pattern.hashes) > HASH_BYTES or self._has_dashes
         self._is_phrase = query.phrases == (query.words,)
         self._hashes_suffice = not self._has_dashes and all(
             word.isalnum() and word not in AMBIGUOUS_WORDS for word in query.words
         )
 
-    def lead(self, db: sqlite3.Connection, held: StoredRecord, text_of: TextOf) -> float:
+    def boost_for(self, db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> float:
         """Return what an item adds to its text score for having the query as typed."""
-        item, pattern = body_of(held.record), self._pattern
+        item, pattern = body_of(stored.record), self._pattern
         if not pattern.hashes:
             return 0.0
-        if pattern.hashes in word_hashes(item.title) and pattern.is_in(item.title):
+        if pattern.hashes in word_hashes(item.title) and pattern.occurs_in(item.title):
             if folded(plain_words(item.title)) == folded(pattern.words):
-                return _WHOLE_TITLE * self._weight
-            if self._has_order or self._is_common:
-                return _IN_TITLE * self._weight
-        if self._is_phrase or not self._has_order:
+                return _WHOLE_TITLE_BOOST * self._weight
+            if self._order_matters or self._only_stop_words:
+                return _IN_TITLE_BOOST * self._weight
+        if self._is_phrase or not self._order_matters:
             return 0.0
         if self._hashes_suffice:
-            passages = passages_of(db, held)
+            passages = passages_of(db, stored)
             is_found = pattern.hashes in (passages.words if passages else word_hashes(item.excerpt))
         else:
-            is_found = bool(occurs(db, held, pattern, text_of))
-        return _IN_TEXT * self._weight * is_found
+            is_found = bool(item_has_pattern(db, stored, pattern, text_of))
+        return _IN_TEXT_BOOST * self._weight * is_found
 
-    def applied(
+    def boost_hits(
         self,
         db: sqlite3.Connection,
         index: IndexReader,
         hits: Sequence[LocalHit],
-        text_of: TextOf,
-        ranked: Callable[..., list[LocalHit]],
+        text_of: TextLoader,
+        ranker: Callable[..., list[LocalHit]],
     ) -> list[LocalHit]:
         """Give the hits their leads, and add the items that only their lead brings up.
 
-        `ranked` ranks the `scored` documents for a query.
+        `ranker` ranks the `scored` documents for a query.
         """
         query = self._query
-        hits = [*hits, *self._by_phrases(db, index, hits, ranked)]
+        hits = [*hits, *self._find_phrase_hits(db, index, hits, ranker)]
         if not self._pattern.hashes:
             return hits
-        known = {hit.held.rowid for hit in hits}
-        kinds = [*self._by_title(index), self._in_order(db, index, known)]
-        likely = set[int]().union(*kinds)
-        found = [
-            _with_lead(hit, self.lead(db, hit.held, text_of)) if hit.held.rowid in likely else hit
+        known_docs = {hit.stored.rowid for hit in hits}
+        candidate_sets = [*self._title_candidates(index), self._word_order_candidates(db, index, known_docs)]
+        all_candidates = set[int]().union(*candidate_sets)
+        boosted = [
+            _with_boost(hit, self.boost_for(db, hit.stored, text_of))
+            if hit.stored.rowid in all_candidates
+            else hit
             for hit in hits
         ]
         # An item that has the dashes too is not excluded by them.
-        pasted = replace(query, excluded=()) if query.excluded else query
-        for candidates in kinds:
-            if docs := candidates - known:
-                known |= docs
-                more = ranked(pasted, scored=self._scored(db, index, pasted, docs))
-                found += [_with_lead(hit, lead) for hit in more if (lead := self.lead(db, hit.held, text_of))]
-        return found
+        pasted_query = replace(query, excluded=()) if query.excluded else query
+        for candidates in candidate_sets:
+            if docs := candidates - known_docs:
+                known_docs |= docs
+                extra_hits = ranker(pasted_query, scored=self._score_docs(db, index, pasted_query, docs))
+                boosted += [
+                    _with_boost(hit, boost)
+                    for hit in extra_hits
+                    if (boost := self.boost_for(db, hit.stored, text_of))
+                ]
+        return boosted
 
-    def _by_title(self, index: IndexReader) -> Iterator[set[int]]:
+    def _title_candidates(self, index: IndexReader) -> Iterator[set[int]]:
         yield set(index.named(title_key(self._query.text)))
-        if self._is_common:
+        if self._only_stop_words:
             yield set.intersection(
                 *(set(index.named(title_word_key(word))) for word in set(self._query.words))
             )
 
-    def _in_order(self, db: sqlite3.Connection, index: IndexReader, known: set[int]) -> set[int]:
-        """Pick the documents that may have the words in a row, among the `known` ones and beyond."""
+    def _word_order_candidates(
+        self, db: sqlite3.Connection, index: IndexReader, known_docs: set[int]
+    ) -> set[int]:
+        """Pick the documents that may have the words in a row, among the `known_docs` ones and beyond."""
         query, hashes = self._query, self._pattern.hashes
-        if self._is_phrase or not self._has_order:
-            return known if self._has_order else set()
+        if self._is_phrase or not self._order_matters:
+            return known_docs if self._order_matters else set()
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
         if not terms:
-            return known.union(index.newest_with_hashes(hashes, ["", *index.languages()]))
+            return known_docs.union(index.newest_with_hashes(hashes, ["", *index.languages()]))
         docs = index.with_all(terms)
-        if found := known.intersection(docs):
-            found -= without_hashes(db, [*found], [hashes])
+        if candidates := known_docs.intersection(docs):
+            candidates -= without_hashes(db, [*candidates], [hashes])
         # Two words are seldom a quotation, and many texts have both.
-        if self._has_dashes or not (found or len(query.words) == 2):
+        if self._has_dashes or not (candidates or len(query.words) == 2):
             others = [
-                doc for doc in docs[0 if self._has_dashes else -_MAX_EXAMINED_TEXTS :] if doc not in known
+                doc
+                for doc in docs[0 if self._has_dashes else -_MAX_EXAMINED_TEXTS :]
+                if doc not in known_docs
             ]
-            found.update(with_hashes(db, others, hashes) if others else ())
-        return found
+            candidates.update(with_hashes(db, others, hashes) if others else ())
+        return candidates
 
-    def _by_phrases(
+    def _find_phrase_hits(
         self,
         db: sqlite3.Connection,
         index: IndexReader,
         hits: Sequence[LocalHit],
-        ranked: Callable[..., list[LocalHit]],
+        ranker: Callable[..., list[LocalHit]],
     ) -> list[LocalHit]:
         """Find phrases without stems: those of stop words, and those whose accents decide their stems."""
         query = self._query
@@ -141,15 +151,15 @@ class TypedOrder:
             accented = {"es", "fr"} if any(hit.confirmed for hit in hits) else {"de", "es", "fr", "ru"}
             langs = [lang for lang in index.languages() if primary(lang) in accented]
         docs = set(index.newest_with_hashes(hashes, langs) if langs else ())
-        docs -= {hit.held.rowid for hit in hits}
-        return ranked(query, scored=self._scored(db, index, query, docs)) if docs else []
+        docs -= {hit.stored.rowid for hit in hits}
+        return ranker(query, scored=self._score_docs(db, index, query, docs)) if docs else []
 
-    def _scored(
+    def _score_docs(
         self, db: sqlite3.Connection, index: IndexReader, query: Query, docs: set[int]
     ) -> list[tuple[int, float]]:
         scores = Matches(db, query, self._statistics, index).scores_of(docs)
         return [(doc, max(score, _MIN_SCORE)) for doc, score in scores.items()]
 
 
-def _with_lead(hit: LocalHit, lead: float) -> LocalHit:
-    return hit.with_score(hit.rank.text + lead) if lead else hit
+def _with_boost(hit: LocalHit, boost: float) -> LocalHit:
+    return hit.with_score(hit.rank.text + boost) if boost else hit

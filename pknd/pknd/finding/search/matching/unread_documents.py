@@ -38,9 +38,9 @@ from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.records.recognised import recognised_in
 
-AT_ONCE = 500
+BATCH_DOCUMENTS = 500
 """Maximum number of documents in one batch."""
-AT_ONCE_BYTES = 1024 * 1024
+BATCH_BYTES = 1024 * 1024
 """Rough limit on the text in one batch. A batch that drops postings rewrites many chunks of the index."""
 _SAMPLE_PARAGRAPHS = 50
 
@@ -49,243 +49,305 @@ _SAMPLE_PARAGRAPHS = 50
 class PendingDocument:
     """Current state of a document that waits to be reindexed.
 
-    `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
+    `is_fully_indexed`: the index has all words of its text. `is_on_disk`: the text is on the disk. `text`:
+    the raw text.
     `outdated`: its index entries were made by older rules. `extracted`: the text extracted from its file,
-    such as a PDF. `kept`: the text of an earlier extraction. `words`: those recognised in its file.
+    such as a PDF. `earlier_extraction`: the text of an earlier extraction. `recognised`: those recognised in
+    its file.
     """
 
     doc: int
     record: Record
     public: bool
-    is_whole: bool
-    is_here: bool
+    is_fully_indexed: bool
+    is_on_disk: bool
     doubted: bool
     text: str | None
     extracted: DocumentText | None = None
     outdated: bool = False
-    kept: DocumentText | None = None
-    words: Recognised = NO_WORDS
+    earlier_extraction: DocumentText | None = None
+    recognised: Recognised = NO_WORDS
 
     @property
-    def file(self) -> Payload | None:
+    def file_to_extract(self) -> Payload | None:
         """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
-        item, is_due = self.record.body, self.is_here and self.extracted is None
-        return item.payload if isinstance(item, Item) and is_due and document_of(self.record) else None
+        item, needs_extraction = self.record.body, self.is_on_disk and self.extracted is None
+        return (
+            item.payload if isinstance(item, Item) and needs_extraction and document_of(self.record) else None
+        )
 
 
 @value_class
-class Change:
-    """Update of a document's index entries: a full rewrite (`anew`), or the terms `added` and `dropped`.
+class IndexChange:
+    """Update of a document's index entries: a full rewrite (`is_rewrite`), or the terms `added` and
+    `dropped`.
 
-    `refuted` is true if the sketch of words in the record does not match the real text.
+    `is_sketch_false` is true if the sketch of words in the record does not match the real text.
     """
 
     document: PendingDocument
     text: IndexedText | None = None
-    anew: bool = False
+    is_rewrite: bool = False
     added: IndexedTerms | None = None
     dropped: Sequence[int] = ()
-    refuted: bool = False
+    is_sketch_false: bool = False
 
 
-def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[PendingDocument]:
+def load_pending_documents(
+    db: sqlite3.Connection, files: BlockFiles, slow_docs: set[int]
+) -> list[PendingDocument]:
     """Load the next documents that wait to be reindexed, newest first.
 
-    Documents that need text extraction come last, one at a time. `slow` remembers them between calls.
+    Documents that need text extraction come last, one at a time. `slow_docs` remembers them between calls.
     """
-    while found := _read(db, files, slow, among=False):
-        slow.update(one.doc for one in found if one.file is not None)
-        if texts := [one for one in found if one.file is None]:
+    while documents := _load_batch(db, files, slow_docs, only_these=False):
+        slow_docs.update(document.doc for document in documents if document.file_to_extract is not None)
+        if texts := [document for document in documents if document.file_to_extract is None]:
             return texts
-    while slow and not found:
-        newest = max(slow)
-        slow.remove(newest)
-        found = _read(db, files, {newest}, among=True)
-    return found
+    while slow_docs and not documents:
+        newest = max(slow_docs)
+        slow_docs.remove(newest)
+        documents = _load_batch(db, files, {newest}, only_these=True)
+    return documents
 
 
-def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[PendingDocument]:
-    """Load the newest waiting documents: only those in `docs` if `among` is true, else only the others."""
+def _load_batch(
+    db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, only_these: bool
+) -> list[PendingDocument]:
+    """Load the newest waiting documents: only those in `docs` if `only_these` is true, else only the
+    others.
+    """
     rows = db.execute(
         "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
         " FROM unread_document JOIN document USING (doc)"
         " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
-        (json.dumps([*docs]), among, AT_ONCE),
+        (json.dumps([*docs]), only_these, BATCH_DOCUMENTS),
     )
-    found: list[PendingDocument] = []
-    size, all_in_doubt = 0, all_doubted(db)
-    for doc, outdated, public, is_whole, is_here in rows.fetchall():
-        held = get_row(db, doc)
-        if held is None:
+    documents: list[PendingDocument] = []
+    size, doubted_authors = 0, all_doubted(db)
+    for doc, outdated, public, is_fully_indexed, is_on_disk in rows.fetchall():
+        stored = get_row(db, doc)
+        if stored is None:
             continue
-        text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
-        kind = document_of(held.record) if is_whole and is_here and not outdated else None
-        kept = document_text(db, doc) if kind and not term_vectors.passages_of(db, held) else None
+        text = read_text(db, files, stored, most=ANALYSED_TEXT_BYTES) if is_on_disk else None
+        kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not outdated else None
+        earlier_extraction = (
+            document_text(db, doc) if kind and not term_vectors.passages_of(db, stored) else None
+        )
         # Earlier releases kept no page breaks.
-        is_final = kind and kept and kept.problem is None and kind.suffixes[0] not in PAGE_NAMES
+        is_final = (
+            kind
+            and earlier_extraction
+            and earlier_extraction.problem is None
+            and kind.suffixes[0] not in PAGE_NAMES
+        )
         # Each further part of a long scan must not extract the file again.
-        if (words := recognised_in(db, held.record)).parts and (scan := document_text(db, doc)):
-            kept, is_final = scan, scan.problem in SCANS
-        doubted = held.record.author in all_in_doubt
-        found.append(
+        if (recognised := recognised_in(db, stored.record)).parts and (scan := document_text(db, doc)):
+            earlier_extraction, is_final = scan, scan.problem in SCANS
+        doubted = stored.record.author in doubted_authors
+        documents.append(
             PendingDocument(
                 doc,
-                _with_language(held.record, words),
+                _with_language(stored.record, recognised),
                 bool(public),
-                bool(is_whole),
-                bool(is_here),
+                bool(is_fully_indexed),
+                bool(is_on_disk),
                 doubted,
                 text,
-                kept if is_final else None,
+                earlier_extraction if is_final else None,
                 outdated=bool(outdated),
-                kept=kept,
-                words=words,
+                earlier_extraction=earlier_extraction,
+                recognised=recognised,
             )
         )
-        size += len(kept.text if kept else text or "") + TEXT_BYTES * len(words.parts)
-        if size >= AT_ONCE_BYTES:
+        size += len(earlier_extraction.text if earlier_extraction else text or "") + TEXT_BYTES * len(
+            recognised.parts
+        )
+        if size >= BATCH_BYTES:
             break
-    return found
+    return documents
 
 
-def _with_language(record: Record, words: Recognised) -> Record:
+def _with_language(record: Record, recognised: Recognised) -> Record:
     """Give a file that states no language that of its recognised words."""
-    if not words.parts or (item := body_of(record)).lang is not None:
+    if not recognised.parts or (item := body_of(record)).lang is not None:
         return record
-    sample = " ".join(one.text for one in words.paragraphs[:_SAMPLE_PARAGRAPHS])
+    sample = " ".join(paragraph.text for paragraph in recognised.paragraphs[:_SAMPLE_PARAGRAPHS])
     return replace(record, body=replace(item, lang=guess_language(sample, analysed_as(item))))
 
 
-def changes_of(documents: Sequence[PendingDocument]) -> list[Change]:
+def compute_changes(documents: Sequence[PendingDocument]) -> list[IndexChange]:
     """Work out the index update for each document, and check its sketch against its real text."""
     if not documents:
         return []
-    claimed = [_believed_sketch(one) for one in documents]
-    analysed = [_analyse(one) for one in documents]
-    made = make_sketches([stems or () for _, stems in analysed])
+    claimed_sketches = [_trusted_sketch(document) for document in documents]
+    analysed = [_analyse(document) for document in documents]
+    actual_sketches = make_sketches([stems or () for _, stems in analysed])
     changes = []
-    for one, blob, sketch, (text, stems), true in zip(
-        documents, claimed, decode_sketches(claimed).each(), analysed, made, strict=True
+    for document, blob, sketch, (text, stems), actual_sketch in zip(
+        documents,
+        claimed_sketches,
+        decode_sketches(claimed_sketches).each(),
+        analysed,
+        actual_sketches,
+        strict=True,
     ):
-        change = _change_of(one, text, sketch)
+        change = _compute_change(document, text, sketch)
         # A sketch that does not decode counts as none, as one by another analyser does.
-        is_false = sketch is not None and stems is not None and blob != true
-        changes.append(replace(change, refuted=True) if is_false else change)
+        is_false = sketch is not None and stems is not None and blob != actual_sketch
+        changes.append(replace(change, is_sketch_false=True) if is_false else change)
     return changes
 
 
-def _believed_sketch(one: PendingDocument) -> bytes:
-    item = one.record.body
-    return (counted_sketch(item) or b"") if isinstance(item, Item) and not one.doubted else b""
+def _trusted_sketch(document: PendingDocument) -> bytes:
+    item = document.record.body
+    return (counted_sketch(item) or b"") if isinstance(item, Item) and not document.doubted else b""
 
 
-def _analyse(one: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
+def _analyse(document: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
     """Split a document's text into word stems. Return (stems to index, stems to check its sketch against).
 
     Both are None if there is no text. The second is None if the sketch is not to be checked.
     """
-    item = one.record.body
-    source = (one.extracted.text if one.extracted else None) or one.text
-    if one.words.parts:
-        source = one.words.joined(kind_of(one.record), source or "")
+    item = document.record.body
+    source = (document.extracted.text if document.extracted else None) or document.text
+    if document.recognised.parts:
+        source = document.recognised.joined(kind_of(document.record), source or "")
     if source is None or not isinstance(item, Item) or item.payload is None:
         return None, None
-    seen = seen_text(source, item.payload.type)
-    stems = item_stems(item, seen)
-    text = indexed_text(item, seen, stems, markup_reader(item.payload.type))
-    if one.text is None or one.is_whole or item.lang is None:
+    visible_text = seen_text(source, item.payload.type)
+    stems = item_stems(item, visible_text)
+    text = indexed_text(item, visible_text, stems, markup_reader(item.payload.type))
+    if document.text is None or document.is_fully_indexed or item.lang is None:
         return text, None
-    return text, (stems if seen == one.text else item_stems(item, one.text)).analysed
+    return text, (stems if visible_text == document.text else item_stems(item, document.text)).analysed
 
 
-def _change_of(one: PendingDocument, text: IndexedText | None, sketch: Sketch | None) -> Change:
-    item = one.record.body
-    if text is not None and one.words.parts:
+def _compute_change(
+    document: PendingDocument, text: IndexedText | None, sketch: Sketch | None
+) -> IndexChange:
+    item = document.record.body
+    if text is not None and document.recognised.parts:
         # The typed pages of a file that is not here are known by its sketch.
-        typed = sketch.classes if sketch is not None and one.extracted is None else {}
-        return Change(one, replace(text, classes={**typed, **text.classes}), anew=True)
-    if document_of(one.record) is not None:
+        typed_classes = sketch.classes if sketch is not None and document.extracted is None else {}
+        return IndexChange(
+            document, replace(text, classes={**typed_classes, **text.classes}), is_rewrite=True
+        )
+    if document_of(document.record) is not None:
         # Another release may have indexed other words. Those of a moved original stay.
-        return Change(one, text, anew=not (one.is_here and one.is_whole and one.extracted is None))
-    if one.outdated and (text is not None or not one.is_whole):
-        return Change(one, text, anew=True)
-    if one.is_whole or not isinstance(item, Item):
+        return IndexChange(
+            document,
+            text,
+            is_rewrite=not (document.is_on_disk and document.is_fully_indexed and document.extracted is None),
+        )
+    if document.outdated and (text is not None or not document.is_fully_indexed):
+        return IndexChange(document, text, is_rewrite=True)
+    if document.is_fully_indexed or not isinstance(item, Item):
         # The words of a text that has gone are known only to the index. One that is here may lack its vector.
-        return Change(one, text, anew=one.is_whole and not one.is_here)
-    believed = without_sketch(one.record) if one.doubted else one.record
-    before = terms_of(believed, sketch=sketch)
-    after = terms_of(believed, text)
-    if after.length != before.length or has_page(one.record):
+        return IndexChange(document, text, is_rewrite=document.is_fully_indexed and not document.is_on_disk)
+    record = without_sketch(document.record) if document.doubted else document.record
+    before = terms_of(record, sketch=sketch)
+    after = terms_of(record, text)
+    if after.length != before.length or has_page(document.record):
         # Each posting says how long its document is. Only the index knows if a web page's words count.
-        return Change(one, text, anew=True)
+        return IndexChange(document, text, is_rewrite=True)
     added = {stem: kind for stem, kind in after.classes.items() if before.classes.get(stem) != kind}
     dropped = [stem for stem, kind in before.classes.items() if after.classes.get(stem) != kind]
-    return Change(one, text, added=IndexedTerms(one.doc, added, after.length, one.public), dropped=dropped)
+    return IndexChange(
+        document,
+        text,
+        added=IndexedTerms(document.doc, added, after.length, document.public),
+        dropped=dropped,
+    )
 
 
-def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
+def apply_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> None:
     """Write changes in the caller's transaction, except for documents that have changed meanwhile."""
-    due = _still_due(db, changes)
+    valid_changes = _drop_stale_changes(db, changes)
     change_documents(
         db,
-        [one.added for one in due if one.added is not None],
-        [(one.document.doc, stem) for one in due for stem in one.dropped],
-        whole=[one.document.doc for one in due if one.text is not None and not one.anew],
+        [change.added for change in valid_changes if change.added is not None],
+        [(change.document.doc, stem) for change in valid_changes for stem in change.dropped],
+        whole=[
+            change.document.doc
+            for change in valid_changes
+            if change.text is not None and not change.is_rewrite
+        ],
     )
-    term_vectors.put(db, ((one.document.doc, one.document.record, one.text) for one in due if not one.anew))
+    term_vectors.put(
+        db,
+        (
+            (change.document.doc, change.document.record, change.text)
+            for change in valid_changes
+            if not change.is_rewrite
+        ),
+    )
     vocabulary.put(
         db,
         (
-            (one.document.doc, one.document.record, one.text.words)
-            for one in due
-            if not one.anew and one.text is not None
+            (change.document.doc, change.document.record, change.text.words)
+            for change in valid_changes
+            if not change.is_rewrite and change.text is not None
         ),
     )
     add_documents(
         db,
         [
-            NewDocument(one.document.doc, _believed(one.document), one.document.public, one.text)
-            for one in due
-            if one.anew
+            NewDocument(
+                change.document.doc, _record_to_index(change.document), change.document.public, change.text
+            )
+            for change in valid_changes
+            if change.is_rewrite
         ],
     )
     # Last, since a trigger notes a new document without text as unread.
-    db.execute("DELETE FROM unread_document WHERE doc IN (SELECT value FROM json_each(?))", (_docs(due),))
-    for one in due:
-        if one.document.extracted is not None:
-            put_text(db, one.document.doc, one.document.extracted)
+    db.execute(
+        "DELETE FROM unread_document WHERE doc IN (SELECT value FROM json_each(?))",
+        (_docs_as_json(valid_changes),),
+    )
+    for change in valid_changes:
+        if change.document.extracted is not None:
+            put_text(db, change.document.doc, change.document.extracted)
 
 
-def _believed(one: PendingDocument) -> Record:
+def _record_to_index(document: PendingDocument) -> Record:
     """Return the record to index. Text extracted from its file, such as a PDF, replaces its sketch."""
-    return one.record if one.extracted is None else without_sketch(one.record)
+    return document.record if document.extracted is None else without_sketch(document.record)
 
 
-def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change]:
+def _drop_stale_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> list[IndexChange]:
     """Keep only the changes whose documents have not changed since they were loaded.
 
     SQLite reuses row numbers, and a text may have been removed.
     """
-    now = set(
+    current_states = set(
         db.execute(
             "SELECT doc, record.id, EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
             " FROM unread_document CROSS JOIN record ON record.rowid = doc"
             " WHERE doc IN (SELECT value FROM json_each(?))",
-            (_docs(changes),),
+            (_docs_as_json(changes),),
         )
     )
-    same = (one for one in changes if (one.document.doc, one.document.record.id, one.document.is_here) in now)
-    return [one for one in same if recognised_in(db, one.document.record) == one.document.words]
+    unchanged = (
+        change
+        for change in changes
+        if (change.document.doc, change.document.record.id, change.document.is_on_disk) in current_states
+    )
+    return [
+        change
+        for change in unchanged
+        if recognised_in(db, change.document.record) == change.document.recognised
+    ]
 
 
-def _docs(changes: Sequence[Change]) -> str:
-    return json.dumps([one.document.doc for one in changes])
+def _docs_as_json(changes: Sequence[IndexChange]) -> str:
+    return json.dumps([change.document.doc for change in changes])
 
 
-def has_unread(db: sqlite3.Connection) -> bool:
+def has_unindexed(db: sqlite3.Connection) -> bool:
     """Tell whether any texts or comments still wait to be indexed."""
-    [unread] = db.execute(
+    [is_pending] = db.execute(
         "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
     ).fetchone()
-    return bool(unread)
+    return bool(is_pending)

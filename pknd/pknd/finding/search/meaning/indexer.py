@@ -16,11 +16,11 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
 from pkn_protocol.text.passage_index import without_heading
 from pkn_protocol.values import dataclass, value_class
-from pknd.finding.search.matching.texts import Texts
+from pknd.finding.search.matching.texts import ItemTextReader
 from pknd.finding.search.meaning.model import Model
-from pknd.finding.search.meaning.unchanged import Embedded, unchanged_passages
-from pknd.finding.search.meaning.vectors import packed, sentence_type
-from pknd.finding.search.presenting.plain_passages import plain_form
+from pknd.finding.search.meaning.unchanged import PassageEmbedding, find_unchanged_passages
+from pknd.finding.search.meaning.vectors import pack_vector, sentence_dtype
+from pknd.finding.search.presenting.plain_passages import markup_stripper
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.embeddings import PASSAGES, QueuedDocument
@@ -33,11 +33,11 @@ _MIN_SECTION_CHARS = 250
 """A shorter section shares a passage with the next one."""
 _MIN_SENTENCE_CHARS, _MAX_SENTENCE_CHARS = 60, 400
 """Length limits of a sentence. Shorter sentences are joined, and longer ones are split."""
-_END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
+_SENTENCE_END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
 _HEADING = re.compile(r"^#{1,6} ", re.MULTILINE)
-_DOCUMENTS, _CHARS = 36, 50_000
+_BATCH_DOCUMENTS, _BATCH_CHARS = 36, 50_000
 """Maximum documents and characters embedded for one transaction: a few seconds of work."""
-_SUMMARIES, _PASSAGES = 9, 3
+_SUMMARIES_PER_REQUEST, _PASSAGES_PER_REQUEST = 9, 3
 """Summaries or passages per request to the model. Fewer are slower, and more keep a query waiting."""
 
 
@@ -50,22 +50,22 @@ class Sentence:
     opens_section: bool
 
 
-def sentences_in(text: str, plain: Callable[[str], str]) -> Iterator[Sentence]:
-    """Yield a text's sentences. `plain` removes the markup of the text's format."""
+def split_sentences(text: str, strip_markup: Callable[[str], str]) -> Iterator[Sentence]:
+    """Yield a text's sentences. `strip_markup` removes the markup of the text's format."""
     start = 0
     while start < len(text):
-        end = _end(text, start)
-        if words := plain(text[start:end]).split():
+        end = _find_sentence_end(text, start)
+        if words := strip_markup(text[start:end]).split():
             yield Sentence(start, " ".join(words), _HEADING.match(text, start) is not None)
         start = end
 
 
-def _end(text: str, start: int) -> int:
-    least, end = start + _MIN_SENTENCE_CHARS, start + _MAX_SENTENCE_CHARS
-    if found := _END.search(text, least, end):
-        end = found.end()
+def _find_sentence_end(text: str, start: int) -> int:
+    min_end, end = start + _MIN_SENTENCE_CHARS, start + _MAX_SENTENCE_CHARS
+    if match := _SENTENCE_END.search(text, min_end, end):
+        end = match.end()
     elif end < len(text):
-        end = text.rfind(" ", least, end) + 1 or end
+        end = text.rfind(" ", min_end, end) + 1 or end
     heading = _HEADING.search(text, start + 1, end)
     return end if heading is None else heading.start()
 
@@ -76,105 +76,129 @@ def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ())
     It also ends at an offset in `unchanged`, where a passage begins whose old embedding can be reused.
     """
     size = 0
-    for count, one in enumerate(sentences):
-        if size >= (_MIN_SECTION_CHARS if one.opens_section or one.start in unchanged else PASSAGE_CHARS):
+    for count, sentence in enumerate(sentences):
+        if size >= (
+            _MIN_SECTION_CHARS if sentence.opens_section or sentence.start in unchanged else PASSAGE_CHARS
+        ):
             return sentences[:count]
-        size += len(one.text)
+        size += len(sentence.text)
     return sentences
 
 
 @dataclass(slots=True)
 class _Document:
-    """Document whose embedding is in progress. `left` has the sentences still to embed.
+    """Document whose embedding is in progress. `remaining` has the sentences still to embed.
 
     `vectors` has the encoded vectors made so far, and `sentences` the encoded data of their sentences.
     `unchanged` maps text offsets to passages already embedded for an earlier version.
     """
 
-    waiting: QueuedDocument
+    queued: QueuedDocument
     title: str
     excerpt: str
-    left: Sequence[Sentence] = ()
+    remaining: Sequence[Sentence] = ()
     vectors: list[bytes] = field(default_factory=list)
     sentences: bytes = b""
-    unchanged: dict[int, Embedded] = field(default_factory=dict)
+    unchanged: dict[int, PassageEmbedding] = field(default_factory=dict)
 
-    def add(self, passage: Embedded, width: int) -> None:
+    def add_passage(self, passage: PassageEmbedding, width: int) -> None:
         rows = [
-            (its.start, len(self.vectors), bits) for its, bits in zip(self.left, passage.signs, strict=False)
+            (sentence.start, len(self.vectors), bits)
+            for sentence, bits in zip(self.remaining, passage.signs, strict=False)
         ]
-        self.sentences += np.array(rows, sentence_type(width)).tobytes()
+        self.sentences += np.array(rows, sentence_dtype(width)).tobytes()
         self.vectors.append(passage.vector)
-        self.left = self.left[len(rows) :]
+        self.remaining = self.remaining[len(rows) :]
 
     def add_unchanged(self, width: int) -> None:
-        while self.left and (passage := self.unchanged.get(self.left[0].start)) is not None:
-            self.add(passage, width)
+        while self.remaining and (passage := self.unchanged.get(self.remaining[0].start)) is not None:
+            self.add_passage(passage, width)
 
 
-async def embed_some(store: Store, model: Model) -> None:
+async def embed_next_batch(store: Store, model: Model) -> None:
     """Embed the next few documents in the queue, and store their vectors."""
-    documents = await asyncio.to_thread(store.read_now, lambda db: _next(db, store, model.index.width))
-    while part := [one for one in documents if not one.vectors][:_SUMMARIES]:
-        found = await model.embed([[one.title, one.excerpt] for one in part])
-        for one, its in zip(part, found, strict=True):
-            one.vectors.append(packed(its.vector))
-    while part := [one for one in documents if one.left][:_PASSAGES]:
-        await _embed_passages(model, part)
-    made = [(one.waiting, b"".join(one.vectors), one.sentences) for one in documents]
-    await store.write(lambda db: embeddings.put(db, made))
+    documents = await asyncio.to_thread(
+        store.read_now, lambda db: _load_next_batch(db, store, model.index.width)
+    )
+    while batch := [document for document in documents if not document.vectors][:_SUMMARIES_PER_REQUEST]:
+        results = await model.embed([[document.title, document.excerpt] for document in batch])
+        for document, embedded in zip(batch, results, strict=True):
+            document.vectors.append(pack_vector(embedded.vector))
+    while batch := [document for document in documents if document.remaining][:_PASSAGES_PER_REQUEST]:
+        await _embed_passages(model, batch)
+    rows = [(document.queued, b"".join(document.vectors), document.sentences) for document in documents]
+    await store.write(lambda db: embeddings.put(db, rows))
 
 
-def _next(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
-    queue = embeddings.waiting(db, _DOCUMENTS)
-    found, size = [], 0
-    for one in queue:
-        if one.stage != queue[0].stage or size >= _CHARS:
+def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
+    queue = embeddings.waiting(db, _BATCH_DOCUMENTS)
+    documents, size = [], 0
+    for queued in queue:
+        if queued.stage != queue[0].stage or size >= _BATCH_CHARS:
             break
-        held = get_row(db, one.doc)
-        if held is None or not isinstance(item := held.record.body, Item):
-            found.append(_Document(one, "", ""))
-        elif one.stage == PASSAGES:
-            text = _text_of(db, store, held, item)
+        stored = get_row(db, queued.doc)
+        if stored is None or not isinstance(item := stored.record.body, Item):
+            documents.append(_Document(queued, "", ""))
+        elif queued.stage == PASSAGES:
+            text = _text_of(db, store, stored, item)
             size += len(text)
-            is_covered = text.split() == item.excerpt.split()
-            sentences = [] if is_covered else list(sentences_in(text, plain_form(item)))
-            summary = [blob[:width] for blob in embeddings.vectors_of(db, [one.doc]).values()]
-            found.append(_Document(one, item.title, excerpt_here(db, held), sentences, summary))
-            _take_over(db, store, found[-1], width)
+            is_only_excerpt = text.split() == item.excerpt.split()
+            sentences = [] if is_only_excerpt else list(split_sentences(text, markup_stripper(item)))
+            summary = [blob[:width] for blob in embeddings.vectors_of(db, [queued.doc]).values()]
+            documents.append(_Document(queued, item.title, excerpt_here(db, stored), sentences, summary))
+            _reuse_vectors(db, store, documents[-1], width)
         else:
-            found.append(_Document(one, item.title, excerpt_here(db, held)))
-            _take_over(db, store, found[-1], width)
-    return found
+            documents.append(_Document(queued, item.title, excerpt_here(db, stored)))
+            _reuse_vectors(db, store, documents[-1], width)
+    return documents
 
 
-def _text_of(db: sqlite3.Connection, store: Store, held: StoredRecord, item: Item) -> str:
-    return without_heading(Texts(store.files).of(db, held) or "", item.title)[:READ_CHARS]
+def _text_of(db: sqlite3.Connection, store: Store, stored: StoredRecord, item: Item) -> str:
+    return without_heading(ItemTextReader(store.files).read_text(db, stored) or "", item.title)[:READ_CHARS]
 
 
-def _take_over(db: sqlite3.Connection, store: Store, new: _Document, width: int) -> None:
-    """Copy into `new` the vectors of the text that is unchanged since an earlier version.
+def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, width: int) -> None:
+    """Copy into `document` the vectors of the text that is unchanged since an earlier version.
 
     Nothing is copied if the title changed, since each passage is embedded together with the title.
     """
-    row, vectors, sentences = embeddings.former_of(db, new.waiting.doc) or (0, b"", b"")
-    held = get_row(db, row)
-    if held is None or not isinstance(old := held.record.body, Item) or old.title != new.title:
+    row, vectors, sentences = embeddings.former_of(db, document.queued.doc) or (0, b"", b"")
+    old_version = get_row(db, row)
+    if (
+        old_version is None
+        or not isinstance(old := old_version.record.body, Item)
+        or old.title != document.title
+    ):
         return
     # The text of a web page or a document, and so its excerpt, may have been read again since.
-    if not new.vectors and old.excerpt == new.excerpt and document_of(held.record) is None:
-        new.vectors.append(vectors[:width])
-    if new.left and new.vectors and old.payload and is_text(old.payload) and not has_page(held.record):
-        before = sentences_in(_text_of(db, store, held, old), plain_form(old))
-        then, now = ([(one.start, one.text) for one in some] for some in (before, new.left))
-        new.unchanged = unchanged_passages(then, vectors, sentences, width, now)
-        new.add_unchanged(width)
+    if not document.vectors and old.excerpt == document.excerpt and document_of(old_version.record) is None:
+        document.vectors.append(vectors[:width])
+    if (
+        document.remaining
+        and document.vectors
+        and old.payload
+        and is_text(old.payload)
+        and not has_page(old_version.record)
+    ):
+        old_sentences = split_sentences(_text_of(db, store, old_version, old), markup_stripper(old))
+        old_pairs, new_pairs = (
+            [(sentence.start, sentence.text) for sentence in version_sentences]
+            for version_sentences in (old_sentences, document.remaining)
+        )
+        document.unchanged = find_unchanged_passages(old_pairs, vectors, sentences, width, new_pairs)
+        document.add_unchanged(width)
 
 
 async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
     """Embed the next passage of each document. Sentences that do not fit the model wait for the next call."""
-    texts = [[one.title, *(its.text for its in first_passage(one.left, one.unchanged))] for one in documents]
-    for one, found in zip(documents, await model.embed(texts), strict=True):
-        signs = np.packbits(found.sentences > found.sentences.mean(axis=0), axis=1)
-        one.add(Embedded(packed(found.vector), signs), model.index.width)
-        one.add_unchanged(model.index.width)
+    texts = [
+        [
+            document.title,
+            *(sentence.text for sentence in first_passage(document.remaining, document.unchanged)),
+        ]
+        for document in documents
+    ]
+    for document, embedded in zip(documents, await model.embed(texts), strict=True):
+        signs = np.packbits(embedded.sentences > embedded.sentences.mean(axis=0), axis=1)
+        document.add_passage(PassageEmbedding(pack_vector(embedded.vector), signs), model.index.width)
+        document.add_unchanged(model.index.width)

@@ -17,20 +17,20 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import least_cosine
 from pknd.base.memo import Memo
-from pknd.finding.search.meaning.ranking import Calibration, Question
-from pknd.finding.search.meaning.vectors import Floats, VectorIndex, unit
+from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
+from pknd.finding.search.meaning.vectors import Floats, VectorIndex, normalise
 from pknd.formats.embedding.embedder import Embedded, Embedder
 from pknd.formats.embedding.models import is_english
 
-LOAD_SECONDS = 10.0
+LOAD_TIMEOUT_SECONDS = 10.0
 """Time that a query waits for the model to load: enough for a large model on a slow disk."""
-_ANSWER_SECONDS = 3.0
+_ANSWER_TIMEOUT_SECONDS = 3.0
 """Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
-_FAR_BATCH = 8
+_FAR_BATCH_SIZE = 8
 _MAX_FAR_VECTORS = 2000
 """Remembered vectors of far results: 3 MB with the named models."""
-_DECOYS = 32
-_UNRELATED = (
+_DECOY_COUNT = 32
+_UNRELATED_TEXTS = (
     "The soup needs more salt and a little pepper.",
     "Parliament passed the budget after a long debate.",
     "A compiler turns source code into machine instructions.",
@@ -52,17 +52,19 @@ class Model:
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
         self._backlog: Future[None] | None = None
         """Future that completes when the worker has finished the requests that made a query time out."""
-        self._far = Memo(_MAX_FAR_VECTORS)
+        self._far_vector_cache = Memo(_MAX_FAR_VECTORS)
         self.index: VectorIndex
         self._calibration: Calibration
 
     async def calibrate(self) -> None:
         """Embed nonsense and unrelated texts, to find the similarity that a real match must exceed."""
-        found = await self.embed([["", text] for text in (*map(_nonsense, range(_DECOYS)), *_UNRELATED)])
-        decoys, unrelated = np.split(np.array([one.vector for one in found]), [_DECOYS])
+        results = await self.embed(
+            [["", text] for text in (*map(_make_nonsense_text, range(_DECOY_COUNT)), *_UNRELATED_TEXTS)]
+        )
+        decoys, unrelated = np.split(np.array([embedded.vector for embedded in results]), [_DECOY_COUNT])
         self.index = VectorIndex(self._fingerprint, decoys.shape[1])
         self._calibration = Calibration(
-            unit(decoys.mean(axis=0)),
+            normalise(decoys.mean(axis=0)),
             least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
             self._embedder.vocabulary > _MULTILINGUAL_VOCABULARY,
         )
@@ -70,34 +72,36 @@ class Model:
     async def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
         return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
-    async def question(self, text: str) -> Question:
+    async def embed_query(self, text: str) -> QueryEmbedding:
         """Embed a query. Raises TimeoutError if the model is too slow, or still busy after a timeout."""
-        [embedded] = await self._embed_promptly([["", text]])
-        return Question(text, embedded.vector, self.index, self._calibration)
+        [embedded] = await self._embed_with_timeout([["", text]])
+        return QueryEmbedding(text, embedded.vector, self.index, self._calibration)
 
-    def remembers(self, records: Sequence[Record]) -> bool:
-        """Tell whether `far_vectors` would need no work of the model."""
-        return all(self._far.slot(record.id).value is not None for record in records)
+    def has_far_vectors(self, records: Sequence[Record]) -> bool:
+        """Tell whether `embed_far_results` would need no work of the model."""
+        return all(self._far_vector_cache.slot(record.id).value is not None for record in records)
 
-    async def far_vectors(self, records: Sequence[Record]) -> dict[Cid, Floats]:
-        """Embed the titles and excerpts of far results, outside the index. Raises as `question` does."""
-        slots = {record.id: self._far.slot(record.id) for record in records}
+    async def embed_far_results(self, records: Sequence[Record]) -> dict[Cid, Floats]:
+        """Embed the titles and excerpts of far results, outside the index. Raises as `embed_query` does."""
+        slots = {record.id: self._far_vector_cache.slot(record.id) for record in records}
         vectors = {cid: slot.value for cid, slot in slots.items() if slot.value is not None}
-        while batch := [record for record in records if record.id not in vectors][:_FAR_BATCH]:
-            found = await self._embed_promptly([[item.title, item.excerpt] for item in map(body_of, batch)])
-            for record, embedded in zip(batch, found, strict=True):
+        while batch := [record for record in records if record.id not in vectors][:_FAR_BATCH_SIZE]:
+            results = await self._embed_with_timeout(
+                [[item.title, item.excerpt] for item in map(body_of, batch)]
+            )
+            for record, embedded in zip(batch, results, strict=True):
                 # A copy, since the vector is a view of the whole reply.
                 vectors[record.id] = slots[record.id].keep(embedded.vector.copy())
         return vectors
 
-    async def _embed_promptly(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+    async def _embed_with_timeout(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
         if self._backlog is not None and not self._backlog.done():
             raise TimeoutError
         answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
         try:
-            await asyncio.wait([answer], timeout=_ANSWER_SECONDS)
+            await asyncio.wait([answer], timeout=_ANSWER_TIMEOUT_SECONDS)
             if not self._embedder.is_loaded:
-                await asyncio.wait([answer], timeout=LOAD_SECONDS - _ANSWER_SECONDS)
+                await asyncio.wait([answer], timeout=LOAD_TIMEOUT_SECONDS - _ANSWER_TIMEOUT_SECONDS)
             if not answer.done():
                 with suppress(RuntimeError):  # the model was closed meanwhile
                     self._backlog = self._thread.submit(lambda: None)
@@ -106,17 +110,17 @@ class Model:
             answer.cancel()
         return answer.result()
 
-    def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
+    def embedding_of_item(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
         """Make a query for similar items from a document's stored vectors, without the worker process."""
-        vectors = self.index.of(db, [doc]).get(doc)
+        vectors = self.index.load_vectors(db, [doc]).get(doc)
         if vectors is None:
             return None
-        return Question(None, unit(vectors.mean(axis=0)), self.index, self._calibration)
+        return QueryEmbedding(None, normalise(vectors.mean(axis=0)), self.index, self._calibration)
 
-    def stored_question(self, db: sqlite3.Connection, doc: int) -> Question | None:
+    def embedding_of_question(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
         """Make a query from the stored vector of a question's title and excerpt."""
-        vectors = self.index.of(db, [doc]).get(doc)
-        return None if vectors is None else Question(None, vectors[0], self.index, self._calibration)
+        vectors = self.index.load_vectors(db, [doc]).get(doc)
+        return None if vectors is None else QueryEmbedding(None, vectors[0], self.index, self._calibration)
 
     async def close(self) -> None:
         """End the process. Waiting requests fail."""
@@ -124,7 +128,7 @@ class Model:
         await asyncio.to_thread(self._embedder.worker.close)
 
 
-def _nonsense(number: int) -> str:
+def _make_nonsense_text(number: int) -> str:
     """Make one to three words of arbitrary letters, the same in each run."""
     letters = "".join(chr(ord("a") + byte % 26) for byte in hashlib.sha256(bytes([number])).digest())
     return " ".join(letters[10 * word :][: 5 + number % 5] for word in range(1 + number % 3))

@@ -27,16 +27,16 @@ from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.model import Model
-    from pknd.finding.search.meaning.ranking import Question
-    from pknd.finding.search.meaning.session import Session
+    from pknd.finding.search.meaning.ranking import QueryEmbedding
+    from pknd.finding.search.meaning.session import ModelSession
     from pknd.finding.search.meaning.vectors import Floats
 
-_CHANGED = "the model has changed"
-_ROOM_SHARE = 0.98
+_MODEL_CHANGED = "the model has changed"
+_MAX_DISK_SHARE = 0.98
 """Embedding stops at this share of `max_disk`, so that vectors never cause items' contents to be evicted."""
 
 
-class Meaning:
+class MeaningSearch:
     """Service for search by meaning. The callback `has_room` tells whether enough disk space is free."""
 
     def __init__(
@@ -44,21 +44,21 @@ class Meaning:
     ) -> None:
         self._store = store
         self._config = config
-        self._has_room = partial(has_room, 0, _ROOM_SHARE)
-        self._changed = Wakeup()
-        self._session: Session | None = None
+        self._has_room = partial(has_room, 0, _MAX_DISK_SHARE)
+        self._setting_changed = Wakeup()
+        self._session: ModelSession | None = None
 
     @property
     def is_off(self) -> bool:
         return self._config.config.meaning == OFF
 
-    def configured(self, config: Config) -> None:
+    def on_config_changed(self, config: Config) -> None:
         """Apply the setting `meaning`. Retry a failed model on any config change, which may be the fix."""
         if self._session is not None and self._session.setting == config.meaning:
             self._session.try_again()
         else:
             self._session = None
-            self._changed.set()
+            self._setting_changed.set()
 
     async def run(self) -> None:
         tasks = Tasks()
@@ -71,21 +71,21 @@ class Meaning:
                         await self._store.write(partial(MODEL_OFFERED.put, value=b""))
                 elif await self._store.read(embeddings.model_of):
                     await self._store.write(partial(embeddings.choose_model, fingerprint=None), large=True)
-                await self._changed.wait()
+                await self._setting_changed.wait()
             finally:
                 self._session = None
                 await tasks.stop()
 
-    def _new_session(self) -> Session:
-        from pknd.finding.search.meaning.session import Session
+    def _new_session(self) -> ModelSession:
+        from pknd.finding.search.meaning.session import ModelSession
 
         config = self._config
-        self._session = Session(
+        self._session = ModelSession(
             config.config.meaning, self._store, lambda: config.config.proxy, self._has_room
         )
         return self._session
 
-    async def question(self, query: str) -> tuple[Question | None, str]:
+    async def embed_query(self, query: str) -> tuple[QueryEmbedding | None, str]:
         """Embed a query's words, leaving out filters such as `tag:x` and excluded words.
 
         Return (embedding, ""), or (None, reason) if the model cannot. Return (None, "") if search by meaning
@@ -101,39 +101,43 @@ class Meaning:
         # The beginning of a word has no meaning.
         if all(word.endswith("*") for word in text.split()):
             return None, ""
-        found = await self._session.question(text)
-        return (None, f"searched by words only: {found}") if isinstance(found, str) else (found, "")
+        result = await self._session.embed_query(text)
+        return (None, f"searched by words only: {result}") if isinstance(result, str) else (result, "")
 
-    def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
+    def embedding_of_item(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
         """Make a query for items similar to the stored `doc`. Return None without a model or vectors."""
         model = None if (session := self._session) is None else session.model
-        return None if model is None else model.like(db, doc)
+        return None if model is None else model.embedding_of_item(db, doc)
 
-    def remembers(self, records: Sequence[Record]) -> bool:
+    def has_far_vectors(self, records: Sequence[Record]) -> bool:
         """Tell whether these far results are embedded already."""
         model = None if self._session is None else self._session.model
-        return model is not None and model.remembers(records)
+        return model is not None and model.has_far_vectors(records)
 
-    async def far_vectors(self, question: Question, records: Sequence[Record]) -> dict[Cid, Floats] | str:
-        """Embed far results with the model of `question`, or return the reason why that failed."""
+    async def embed_far_results(
+        self, embedding: QueryEmbedding, records: Sequence[Record]
+    ) -> dict[Cid, Floats] | str:
+        """Embed far results with the model of `embedding`, or return the reason why that failed."""
 
         async def embed(model: Model) -> dict[Cid, Floats] | str:
-            return await model.far_vectors(records) if model.index is question.index else _CHANGED
+            return (
+                await model.embed_far_results(records) if model.index is embedding.index else _MODEL_CHANGED
+            )
 
-        return _CHANGED if self._session is None else await self._session.with_model(embed)
+        return _MODEL_CHANGED if self._session is None else await self._session.with_model(embed)
 
-    async def typed_question(self, title: str, lang: str) -> Question | None:
+    async def embed_question(self, title: str, lang: str) -> QueryEmbedding | None:
         """Embed a question for suggestions. Return None if the rule by words has to serve."""
         session = self._session
         if session is None or self._model_for(lang) is None:
             return None
-        found = await session.question(title[:MAX_QUERY_CHARS])
-        return None if isinstance(found, str) else found
+        result = await session.embed_query(title[:MAX_QUERY_CHARS])
+        return None if isinstance(result, str) else result
 
-    def stored_question(self, db: sqlite3.Connection, doc: int, lang: str) -> Question | None:
+    def embedding_of_question(self, db: sqlite3.Connection, doc: int, lang: str) -> QueryEmbedding | None:
         """Do the same for a stored question, once its vector is ready."""
         model = self._model_for(lang)
-        return None if model is None else model.stored_question(db, doc)
+        return None if model is None else model.embedding_of_question(db, doc)
 
     @property
     def helps_suggestions(self) -> bool:
@@ -164,7 +168,7 @@ class Meaning:
         if session is None or session.problem is None:
             return []
         if session.model is not None:
-            more = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
-            return [Alert("meaning", session.problem, Notice("", more))]
+            next_step = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
+            return [Alert("meaning", session.problem, Notice("", next_step))]
         advice = "pkn tries again later, and at once when you set meaning or proxy"
         return [Alert("meaning", f"search is by words only: {session.problem}", advice)]

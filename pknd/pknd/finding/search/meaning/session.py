@@ -11,9 +11,9 @@ from typing import TypeVar
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
-from pknd.finding.search.meaning.indexer import embed_some
-from pknd.finding.search.meaning.model import LOAD_SECONDS, Model
-from pknd.finding.search.meaning.ranking import Question
+from pknd.finding.search.meaning.indexer import embed_next_batch
+from pknd.finding.search.meaning.model import LOAD_TIMEOUT_SECONDS, Model
+from pknd.finding.search.meaning.ranking import QueryEmbedding
 from pknd.formats.embedding.models import PUBLISHED, fingerprint
 from pknd.formats.hub.download import Download, ModelError
 from pknd.storage.store.changes import Topic
@@ -21,13 +21,13 @@ from pknd.storage.store.index import embeddings
 from pknd.storage.store.store import Store
 
 T = TypeVar("T")
-_FIRST_PAUSE_SECONDS, _LAST_PAUSE_SECONDS = 10.0, 24 * 3600.0
+_MIN_BACKOFF_SECONDS, _MAX_BACKOFF_SECONDS = 10.0, 24 * 3600.0
 """Pauses after failures grow fourfold, since each try may download the whole model."""
-_ROOM_SECONDS = 60.0
-NO_ROOM = "max_disk or the disk is full, so new texts are found by their words only"
+_DISK_CHECK_SECONDS = 60.0
+DISK_FULL_MESSAGE = "max_disk or the disk is full, so new texts are found by their words only"
 
 
-class Session:
+class ModelSession:
     """Runner of one embedding model. `model` is set while queries can use it.
 
     `problem` says why the model is unavailable, or why embedding is paused.
@@ -40,10 +40,10 @@ class Session:
         self._store = store
         self._proxy = proxy
         self._has_room = has_room
-        self._work, self._retry = store.changes.wakeup(Topic.UNEMBEDDED), Wakeup()
-        self._pause = _FIRST_PAUSE_SECONDS
+        self._work_wakeup, self._retry_wakeup = store.changes.wakeup(Topic.UNEMBEDDED), Wakeup()
+        self._backoff = _MIN_BACKOFF_SECONDS
         self._failure: ModelError | None = None
-        self._settled = asyncio.Event()
+        self._load_finished = asyncio.Event()
         self.model: Model | None = None
         self.download: Download | None = None
         self.problem: str | None = None
@@ -51,47 +51,47 @@ class Session:
     def try_again(self) -> None:
         if self.problem is not None:
             self.problem = None
-            (self._retry if self.model is None else self._work).set()
+            (self._retry_wakeup if self.model is None else self._work_wakeup).set()
 
     async def run(self) -> None:
         while True:
             try:
-                await self._use(await self._folder())
+                await self._run_model(await self._fetch_model_folder())
             except ModelError as error:
                 self.problem = str(error)
-                self._settled.set()
+                self._load_finished.set()
                 log.event("meaning.failed", LogLevel.WARNING, error=self.problem)
-            await self._retry.wait(self._pause)
-            self._pause = min(4 * self._pause, _LAST_PAUSE_SECONDS)
+            await self._retry_wakeup.wait(self._backoff)
+            self._backoff = min(4 * self._backoff, _MAX_BACKOFF_SECONDS)
 
-    async def question(self, text: str) -> Question | str:
+    async def embed_query(self, text: str) -> QueryEmbedding | str:
         """Embed a query, or return a message that says why that is not possible."""
-        return await self.with_model(lambda model: model.question(text))
+        return await self.with_model(lambda model: model.embed_query(text))
 
     async def with_model(self, work: Callable[[Model], Awaitable[T]]) -> T | str:
         """Let the model do a query's work, or return a message that says why that is not possible."""
         try:
-            if await self._is_back_soon():
-                async with asyncio.timeout(LOAD_SECONDS):
-                    await self._settled.wait()
+            if await self._is_reloading():
+                async with asyncio.timeout(LOAD_TIMEOUT_SECONDS):
+                    await self._load_finished.wait()
             if self.model is None:
                 return self.problem or "the model is not ready yet"
             return await work(self.model)
         except TimeoutError:
-            self._settled.set()
+            self._load_finished.set()
             return "the model did not answer in time"
         except ModelError as error:
             self._failure = error
-            self._work.set()
+            self._work_wakeup.set()
             return str(error)
 
-    async def _is_back_soon(self) -> bool:
+    async def _is_reloading(self) -> bool:
         """Tell whether the model will be ready soon, since it is only being reloaded, as after a restart."""
-        if self._settled.is_set() or (self.download is not None and self.download.received):
+        if self._load_finished.is_set() or (self.download is not None and self.download.received):
             return False
         return await self._store.read(embeddings.model_of) is not None
 
-    async def _folder(self) -> Path:
+    async def _fetch_model_folder(self) -> Path:
         if self.setting not in PUBLISHED:
             return Path(self.setting)
         self.download = download = Download(self._proxy())
@@ -101,7 +101,7 @@ class Session:
             self.download = None
             await asyncio.to_thread(download.worker.close)
 
-    async def _use(self, folder: Path) -> None:
+    async def _run_model(self, folder: Path) -> None:
         try:
             model = Model(folder, await asyncio.to_thread(fingerprint, folder))
         except OSError as error:
@@ -109,26 +109,26 @@ class Session:
         try:
             await model.calibrate()
             # Only a model that works replaces the vectors of another.
-            choose = partial(embeddings.choose_model, fingerprint=model.index.fingerprint)
-            await self._store.write(choose, large=True)
+            choose_model = partial(embeddings.choose_model, fingerprint=model.index.fingerprint)
+            await self._store.write(choose_model, large=True)
             self.model, self.problem, self._failure = model, None, None
-            self._settled.set()
-            await self._embed(model)
+            self._load_finished.set()
+            await self._run_embedding_loop(model)
         finally:
             self.model = None
             await model.close()
 
-    async def _embed(self, model: Model) -> None:
+    async def _run_embedding_loop(self, model: Model) -> None:
         while self._failure is None:
             await asyncio.to_thread(self._store.read_now, model.index.refresh)
             if not await self._store.read(embeddings.has_waiting):
-                self.problem, self._pause = None, _FIRST_PAUSE_SECONDS
+                self.problem, self._backoff = None, _MIN_BACKOFF_SECONDS
                 self._store.changes.tell(Topic.EMBEDDED)
-                await self._work.wait()
+                await self._work_wakeup.wait()
             elif await self._has_room():
                 self.problem = None
-                await embed_some(self._store, model)
+                await embed_next_batch(self._store, model)
             else:
-                self.problem = NO_ROOM
-                await self._work.wait(_ROOM_SECONDS, gather=1)
+                self.problem = DISK_FULL_MESSAGE
+                await self._work_wakeup.wait(_DISK_CHECK_SECONDS, gather=1)
         raise self._failure

@@ -8,11 +8,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.values import value_class
-from pknd.finding.search.meaning.vectors import sentence_type
+from pknd.finding.search.meaning.vectors import sentence_dtype
 
 
 @value_class
-class Embedded:
+class PassageEmbedding:
     """Embedding of one passage: its `vector` as bytes, and in `signs` a coarse vector for each sentence.
 
     A coarse vector has one bit per dimension.
@@ -22,31 +22,34 @@ class Embedded:
     signs: NDArray[np.uint8]
 
 
-def unchanged_passages(
+def find_unchanged_passages(
     old: Sequence[tuple[int, str]],
     vectors: bytes,
     sentences: bytes,
     width: int,
     new: Sequence[tuple[int, str]],
-) -> dict[int, Embedded]:
+) -> dict[int, PassageEmbedding]:
     """Find the passages that are the same in the `old` and `new` text. Map new offsets to their embeddings.
 
     Both texts are lists of (offset, sentence). `vectors` and `sentences` are the stored embeddings of the old
     passages and sentences. `width` is the number of dimensions of a vector.
     """
-    rows = np.frombuffer(sentences, sentence_type(width))
+    rows = np.frombuffer(sentences, sentence_dtype(width))
     if rows["start"].tolist() != [start for start, _ in old]:
         # Another release has cut the sentences.
         return {}
-    by_first: dict[str, tuple[list[str], Embedded]] = {}
+    by_first_sentence: dict[str, tuple[list[str], PassageEmbedding]] = {}
     for number in np.unique(rows["vector"]).tolist():
-        places = np.flatnonzero(rows["vector"] == number)
-        words = [old[at][1] for at in places.tolist()]
-        by_first[words[0]] = words, Embedded(vectors[number * width :][:width], rows["signs"][places])
-    texts, found = [text for _, text in new], {}
-    for at, (start, text) in enumerate(new):
-        if text in by_first:
-            words, passage = by_first[text]
-            if texts[at : at + len(words)] == words:
-                found[start] = passage
-    return found
+        positions = np.flatnonzero(rows["vector"] == number)
+        old_sentences = [old[position][1] for position in positions.tolist()]
+        by_first_sentence[old_sentences[0]] = (
+            old_sentences,
+            PassageEmbedding(vectors[number * width :][:width], rows["signs"][positions]),
+        )
+    texts, unchanged = [text for _, text in new], {}
+    for position, (start, text) in enumerate(new):
+        if text in by_first_sentence:
+            old_sentences, passage = by_first_sentence[text]
+            if texts[position : position + len(old_sentences)] == old_sentences:
+                unchanged[start] = passage
+    return unchanged

@@ -18,24 +18,24 @@ from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import collection
 
 Floats: TypeAlias = NDArray[np.float32]
-_ROUNDS = (256, 2048, 16384)
+_CANDIDATES_PER_ROUND = (256, 2048, 16384)
 """Number of candidate vectors in each round. A later round runs if filters leave too few."""
-_READ_AT_ONCE = 256
+_READ_BATCH_SIZE = 256
 _MAX_STALE_SHARE = 0.25
 """Share of replaced and deleted rows at which the sign bits in memory are reloaded."""
 
 
-def packed(vector: Floats) -> bytes:
+def pack_vector(vector: Floats) -> bytes:
     return bytes(np.rint(vector * (127 / np.abs(vector).max())).astype(np.int8).tobytes())
 
 
-def unit(vectors: Floats) -> Floats:
+def normalise(vectors: Floats) -> Floats:
     lengths = np.sqrt(np.einsum("...i,...i", vectors, vectors))
     scaled: Floats = vectors / np.maximum(lengths, 1e-9)[..., None]
     return scaled
 
 
-def sentence_type(width: int) -> np.dtype[Any]:
+def sentence_dtype(width: int) -> np.dtype[Any]:
     """Return the NumPy dtype of a stored sentence: its offset, its passage's number, and a coarse vector.
 
     That vector has `width` bits. A bit is set where the sentence's embedding exceeds the passage's mean.
@@ -43,7 +43,7 @@ def sentence_type(width: int) -> np.dtype[Any]:
     return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
 
 
-def _signs(vectors: Floats) -> NDArray[np.uint64]:
+def _pack_signs(vectors: Floats) -> NDArray[np.uint64]:
     """Pack each vector's sign bits into one column of 64-bit words."""
     bits = np.packbits(vectors > 0, axis=1)
     return np.pad(bits, ((0, 0), (0, -bits.shape[1] % 8))).view(np.uint64).T.copy()
@@ -59,18 +59,18 @@ class VectorIndex:
         self._clear()
 
     def _clear(self) -> None:
-        self._seq = self._rows = 0
+        self._last_seq = self._row_count = 0
         self._docs = np.zeros(0, np.uint32)
-        self._signs = _signs(np.zeros((0, self.width), np.float32))
+        self._signs = _pack_signs(np.zeros((0, self.width), np.float32))
         self._sum = np.zeros(self.width, np.float32)
 
-    def of(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
+    def load_vectors(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
         """Return each document's unit vectors: first that of its summary, then one for each passage."""
         stored = embeddings.vectors_of(db, docs) if self._is_current(db) else {}
-        vectors, found, start = self._unpacked(stored.values()), {}, 0
+        vectors, by_doc, start = self._unpack_vectors(stored.values()), {}, 0
         for doc, blob in stored.items():
-            found[doc] = vectors[start : (start := start + len(blob) // self.width)]
-        return found
+            by_doc[doc] = vectors[start : (start := start + len(blob) // self.width)]
+        return by_doc
 
     def mean(self) -> Floats:
         with self._lock:
@@ -82,13 +82,15 @@ class VectorIndex:
         with self._lock:
             docs, signs = self._docs, self._signs
         distances = np.zeros(len(docs), np.uint16)
-        for row, word in zip(signs, _signs(vector[None]), strict=True):
+        for row, word in zip(signs, _pack_signs(vector[None]), strict=True):
             distances += np.bitwise_count(row ^ word)
-        within = np.bincount(distances).cumsum()
+        cumulative_counts = np.bincount(distances).cumsum()
         seen: set[int] = set()
-        for count in _ROUNDS:
-            places = np.flatnonzero(distances <= int(np.searchsorted(within, count)))
-            new = set(docs[places[np.argsort(distances[places], kind="stable")[:count]]].tolist()) - seen
+        for count in _CANDIDATES_PER_ROUND:
+            positions = np.flatnonzero(distances <= int(np.searchsorted(cumulative_counts, count)))
+            new = (
+                set(docs[positions[np.argsort(distances[positions], kind="stable")[:count]]].tolist()) - seen
+            )
             seen |= new
             yield sorted(new)
 
@@ -97,16 +99,16 @@ class VectorIndex:
         if not self._is_current(db):
             return
         with self._lock:
-            if self._rows > collection(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
+            if self._row_count > collection(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
                 self._clear()
             docs, signs = [self._docs], [self._signs]
-            while rows := embeddings.vectors_after(db, self._seq, _READ_AT_ONCE):
+            while rows := embeddings.vectors_after(db, self._last_seq, _READ_BATCH_SIZE):
                 seqs, numbers, blobs = zip(*rows, strict=True)
-                vectors = self._unpacked(blobs)
-                docs.append(np.array(numbers, np.uint32).repeat([len(one) // self.width for one in blobs]))
-                signs.append(_signs(vectors))
+                vectors = self._unpack_vectors(blobs)
+                docs.append(np.array(numbers, np.uint32).repeat([len(blob) // self.width for blob in blobs]))
+                signs.append(_pack_signs(vectors))
                 self._sum += vectors.sum(axis=0)
-                self._seq, self._rows = seqs[-1], self._rows + len(rows)
+                self._last_seq, self._row_count = seqs[-1], self._row_count + len(rows)
             if len(docs) > 1:
                 self._docs, self._signs = np.concatenate(docs), np.concatenate(signs, axis=1)
 
@@ -114,5 +116,5 @@ class VectorIndex:
         """Tell whether the stored vectors are still this model's. The model may change during a query."""
         return embeddings.model_of(db) == self.fingerprint
 
-    def _unpacked(self, blobs: Collection[bytes]) -> Floats:
-        return unit(np.frombuffer(b"".join(blobs), np.int8).reshape(-1, self.width).astype(np.float32))
+    def _unpack_vectors(self, blobs: Collection[bytes]) -> Floats:
+        return normalise(np.frombuffer(b"".join(blobs), np.int8).reshape(-1, self.width).astype(np.float32))

@@ -12,8 +12,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.scoring import claimed_score
-from pknd.finding.search.matching.query_filters import taken_back
-from pknd.finding.search.peers.peer_query import PeerHit, answer_hit, query_of, seen_hash
+from pknd.finding.search.matching.query_filters import find_obsolete_ids
+from pknd.finding.search.peers.peer_query import PeerHit, build_answer_hit, query_of, seen_hash
 from pknd.finding.search.peers.recent_hits import HitSource, RecentHits, add_hit_sources
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.network.channel.connection import Connection
@@ -22,7 +22,7 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
-_TIME_SHARE = 0.6
+_TIMEOUT_SHARE = 0.6
 """Share of the asker's timeout that is given to the peers to which the query is forwarded."""
 
 
@@ -44,17 +44,19 @@ class Forwarder:
         self._env = env
         self._people = people
         self._network = network
-        self._seen = SeenQueries()
+        self._seen_queries = SeenQueries()
         self._sync = sync
         self._unresponsive = unresponsive
-        self._recent = recent
+        self._recent_hits = recent
 
-    async def forward(self, others: Sequence[Connection], ask: m.Ask) -> m.Answers:
-        """Forward a query to as many of `others` as its budget allows, and return their best hits."""
-        whole = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
-        others, is_cut = others[: whole.nodes], len(others) > whole.nodes
-        budget = whole.divided(len(others))
-        seen = sorted({*ask.seen, *(seen_hash(other.peer.device, ask.query_id) for other in others)})
+    async def forward(self, recipients: Sequence[Connection], ask: m.Ask) -> m.Answers:
+        """Forward a query to as many of `recipients` as its budget allows, and return their best hits."""
+        total_budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
+        recipients, is_cut = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
+        budget = total_budget.divided(len(recipients))
+        seen = sorted(
+            {*ask.seen, *(seen_hash(recipient.peer.device, ask.query_id) for recipient in recipients)}
+        )
         message = replace(
             ask,
             nodes=budget.nodes,
@@ -63,30 +65,35 @@ class Forwarder:
             # Otherwise the answer would depend on what the user may read, and the asker may not.
             public=True,
             seen=tuple(seen[: m.MAX_SEEN_DEVICES]),
-            timeout_ms=max(1, int(ask.timeout_ms * _TIME_SHARE)),
+            timeout_ms=max(1, int(ask.timeout_ms * _TIMEOUT_SHARE)),
         )
         with closing(QueryFanOut(self._env, self._unresponsive, message.timeout_ms)) as fan_out:
-            for other in others:
-                fan_out.ask(other, message)
-            await self._wait(fan_out, message.timeout_ms / 1000)
-        heard, hit_sources = [hit for _, part in fan_out.parts for hit in part.hits], dict[Cid, HitSource]()
+            for recipient in recipients:
+                fan_out.ask(recipient, message)
+            await self._wait_for_answers(fan_out, message.timeout_ms / 1000)
+        peer_hits, hit_sources = (
+            [hit for _, part in fan_out.parts for hit in part.hits],
+            dict[Cid, HitSource](),
+        )
         for connection, part in fan_out.parts:
             add_hit_sources(hit_sources, part, connection, self._people.view)
         hits: dict[Cid, m.AnswerHit] = {}
         # In a thread: there may be hundreds of sketches to decode.
-        for found, score in await self._env.store.read(lambda db: _scored(db, heard, ask)):
-            if (cid := found.record.id) in hit_sources:
-                hits[cid] = answer_hit(cid, score, found.passage, found.detail, confirmed=found.confirmed)
+        for peer_hit, score in await self._env.store.read(lambda db: _score_hits(db, peer_hits, ask)):
+            if (cid := peer_hit.record.id) in hit_sources:
+                hits[cid] = build_answer_hit(
+                    cid, score, peer_hit.passage, peer_hit.detail, confirmed=peer_hit.confirmed
+                )
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
-        self._recent.update({hit.id: hit_sources[hit.id] for hit in ordered[: ask.limit]})
+        self._recent_hits.update({hit.id: hit_sources[hit.id] for hit in ordered[: ask.limit]})
         return m.Answers(
-            tuple(ordered[: ask.limit]), len(others), partial=not fan_out.is_complete, cut=is_cut
+            tuple(ordered[: ask.limit]), len(recipients), partial=not fan_out.is_complete, cut=is_cut
         )
 
-    async def _wait(self, fan_out: QueryFanOut, seconds: float) -> None:
+    async def _wait_for_answers(self, fan_out: QueryFanOut, seconds: float) -> None:
         deadline = self._env.monotonic() + seconds
         try:
-            while fan_out.awaited:
+            while fan_out.pending:
                 await fan_out.next_part(deadline - self._env.monotonic())
         except TimeoutError:
             fan_out.give_up()
@@ -97,33 +104,41 @@ class Forwarder:
         A stranger's query goes to none. Otherwise any stranger could send queries to all of the user's peers.
         No query goes on to colleagues: their public items are here, and the asker has not chosen them.
         """
-        view, asked = self._people.view, set(ask.seen)
+        view, seen_hashes = self._people.view, set(ask.seen)
         if (
             ask.hops <= 0
             or connection.peer.author not in view.neighbours
-            or not self._seen.is_new(ask.query_id)
+            or not self._seen_queries.is_new(ask.query_id)
         ):
             return ()
-        others = [
+        recipients = [
             other
             for device, other in self._network.connections.items()
             if device != connection.peer.device
             and other.peer.author in view.near
-            and seen_hash(device, ask.query_id) not in asked
+            and seen_hash(device, ask.query_id) not in seen_hashes
         ]
-        return sorted(others, key=lambda one: (not self._sync.knows_others(one), one.rtt_ms or 0.0))
+        return sorted(
+            recipients,
+            key=lambda peer_connection: (
+                not self._sync.knows_others(peer_connection),
+                peer_connection.rtt_ms or 0.0,
+            ),
+        )
 
 
-def _scored(db: sqlite3.Connection, heard: Sequence[PeerHit], ask: m.Ask) -> list[tuple[PeerHit, float]]:
+def _score_hits(
+    db: sqlite3.Connection, peer_hits: Sequence[PeerHit], ask: m.Ask
+) -> list[tuple[PeerHit, float]]:
     """Return the hits that match and may be passed on, with their text scores. An item's best comes last."""
     query, statistics = query_of(ask)
-    gone, weight = taken_back(db, (hit.record for hit in heard)), sum(statistics.weights())
-    found = []
-    for hit in heard:
-        if hit.record.audience is None and hit.record.id not in gone:
+    obsolete_ids, weight = find_obsolete_ids(db, (hit.record for hit in peer_hits)), sum(statistics.weights())
+    scored_hits = []
+    for hit in peer_hits:
+        if hit.record.audience is None and hit.record.id not in obsolete_ids:
             claim = hit.detail
             score = (
                 claimed_score(claim.relevance, weight) if claim else text_score(hit.record, query, statistics)
             )
-            found += [] if score is None else [(hit, score)]
-    return sorted(found, key=lambda pair: (pair[0].confirmed, pair[1]))
+            scored_hits += [] if score is None else [(hit, score)]
+    return sorted(scored_hits, key=lambda pair: (pair[0].confirmed, pair[1]))

@@ -14,15 +14,15 @@ from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import claimed_score
 from pkn_protocol.text.sketch import Sketch
-from pknd.finding.search.matching.exact_places import stored_verdict
-from pknd.finding.search.matching.full_texts import vector_here
-from pknd.finding.search.matching.local import LocalHit, is_withheld, rank_of
-from pknd.finding.search.matching.outsiders import Outsiders
-from pknd.finding.search.matching.query_filters import admits, taken_back
+from pknd.finding.search.matching.exact_matches import check_phrases
+from pknd.finding.search.matching.full_texts import load_term_vector
+from pknd.finding.search.matching.hash_collisions import CollisionCheck
+from pknd.finding.search.matching.local import LocalHit, is_withheld, rank_hit
+from pknd.finding.search.matching.outsiders import OutsiderRanker
+from pknd.finding.search.matching.query_filters import find_obsolete_ids, passes_filter
 from pknd.finding.search.matching.ratings import Ratings
-from pknd.finding.search.matching.reasons import Reasons
-from pknd.finding.search.matching.texts import TEXT_BYTES, TextOf, is_searchable, no_text
-from pknd.finding.search.matching.typed_order import TypedOrder
+from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
+from pknd.finding.search.matching.typed_order import WordOrderBooster
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.presenting.results import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
@@ -34,7 +34,7 @@ from pknd.storage.store.records.versions import PUBLIC_SCOPE
 from pknd.storage.store.sources.web_pages import counted_web_page
 
 
-class PeerAnswers:
+class PeerHitMerger:
     def __init__(
         self,
         env: Environment,
@@ -47,37 +47,41 @@ class PeerAnswers:
         self._people = people
         self._withheld = withheld
 
-    async def scored(self, state: QueryState, found: Sequence[PeerHit], peer: AuthorId) -> dict[Cid, float]:
+    async def merge_hits(
+        self, state: QueryState, hits: Sequence[PeerHit], peer: AuthorId
+    ) -> dict[Cid, float]:
         """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
         view, now = self._people.view, self._env.now()
-        found = [_believed(hit, state, is_known=peer in view.neighbours) for hit in found]
+        hits = [_strip_untrusted_claims(hit, state, is_known=peer in view.neighbours) for hit in hits]
         # A stranger's hit is ranked again, since a nearer peer may have supplied it this time.
-        new = [
+        hits_to_rank = [
             hit
-            for hit in found
-            if hit.record.id not in state.held
+            for hit in hits
+            if hit.record.id not in state.records
             or hit.record.author not in view.neighbours
-            or (hit.detail and hit.record.id not in state.searched)
+            or (hit.detail and hit.record.id not in state.locally_searched)
         ]
         # In a thread: each sketch is decoded, and texts are read from the disk.
         matches = (
-            await self._env.store.read(lambda db: self._matches(db, new, peer, state, view, now))
-            if new
+            await self._env.store.read(lambda db: self._rank_hits(db, hits_to_rank, peer, state, view, now))
+            if hits_to_rank
             else {}
         )
-        for hit in found:
+        for hit in hits:
             if match := matches.get(cid := hit.record.id):
                 # The passage belongs to the best score.
                 if hit.passage:
                     state.peer_passages[cid] = hit.passage
-                state.enter(match.held, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed)
-                if hit.detail and cid not in state.searched:
-                    state.claims[cid] = hit.detail.corrected
+                state.add_hit(
+                    match.stored, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed
+                )
+                if hit.detail and cid not in state.locally_searched:
+                    state.peer_claims[cid] = hit.detail.corrected
             elif cid in state.ranks:
-                state.enter(state.held[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
-        return {cid: state.ranks[cid].score for hit in found if (cid := hit.record.id) in state.ranks}
+                state.add_hit(state.records[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
+        return {cid: state.ranks[cid].score for hit in hits if (cid := hit.record.id) in state.ranks}
 
-    def _matches(
+    def _rank_hits(
         self,
         db: sqlite3.Connection,
         hits: Sequence[PeerHit],
@@ -87,31 +91,36 @@ class PeerAnswers:
         now: int,
     ) -> dict[Cid, LocalHit]:
         """Return the hits that match the query and may be shown, unless they rank as high already."""
-        stored = {hit.record.id: held for hit in hits if (held := get(db, hit.record.id))}
-        gone = taken_back(db, (hit.record for hit in hits if hit.record.id not in stored))
+        stored_by_id = {hit.record.id: stored for hit in hits if (stored := get(db, hit.record.id))}
+        obsolete_ids = find_obsolete_ids(
+            db, (hit.record for hit in hits if hit.record.id not in stored_by_id)
+        )
         ratings = Ratings(db, view.steps, view.weights, now, view.colleagues)
-        outsiders = Outsiders(db, view, weights := self._config.config.rank_weights)
-        found, scorer = {}, _Scorer(db, state, view)
+        outsiders = OutsiderRanker(db, view, weights := self._config.config.rank_weights)
+        matches, scorer = {}, _Scorer(db, state, view)
         for hit in hits:
             record, cid = hit.record, hit.record.id
-            held, before = stored.get(cid) or _passing(record, now), state.ranks.get(cid)
-            if not held.shown and record.author in view.leads and not held.scope:
+            stored, old_rank = stored_by_id.get(cid) or _wrap_unstored(record, now), state.ranks.get(cid)
+            if not stored.shown and record.author in view.leads and not stored.scope:
                 # A lead's version of another person's page counts at the peer, though not here.
-                held = _passing(record, now)
-            if cid in gone or not (held.head and held.shown) or record.author in view.blocked:
+                stored = _wrap_unstored(record, now)
+            if cid in obsolete_ids or not (stored.head and stored.shown) or record.author in view.blocked:
                 continue
-            if held.rowid and is_searchable(state.text_of(db, held)):
-                state.searched.add(cid)
-            claim = None if cid in state.searched or record.author in view.doubted else hit.detail
+            if stored.rowid and is_searchable(state.text_of(db, stored)):
+                state.locally_searched.add(cid)
+            claim = None if cid in state.locally_searched or record.author in view.doubted else hit.detail
             supplier = hit_source.supplier if (hit_source := state.hit_sources.get(cid)) else None
-            if before and supplier in view.neighbours:
-                lifted = outsiders.ranked(before, held, supplier)
-                if lifted.score > before.score:
-                    found[cid], before = LocalHit(held, lifted.text, False, lifted), lifted
-            if (before and not claim) or (match := scorer.match(held, claim)) is None:
+            if old_rank and supplier in view.neighbours:
+                adjusted_rank = outsiders.adjust_rank(old_rank, stored, supplier)
+                if adjusted_rank.score > old_rank.score:
+                    matches[cid], old_rank = (
+                        LocalHit(stored, adjusted_rank.text, False, adjusted_rank),
+                        adjusted_rank,
+                    )
+            if (old_rank and not claim) or (match := scorer.match(stored, claim)) is None:
                 continue
-            vain = is_withheld(db, held, self._withheld.records)
-            rank = rank_of(
+            text_withheld = is_withheld(db, stored, self._withheld.records)
+            rank = rank_hit(
                 db,
                 match,
                 now,
@@ -120,28 +129,32 @@ class PeerAnswers:
                 view.colleagues,
                 ratings,
                 weights,
-                asked_in_vain=vain,
+                text_withheld=text_withheld,
             )
-            rank = outsiders.ranked(rank, held, supplier)
+            rank = outsiders.adjust_rank(rank, stored, supplier)
             if claim and record.author != peer:
                 # A claim must not borrow the standing of a nearer author.
-                rank = min(rank, outsiders.supplied(rank, peer), key=lambda factors: factors.score)
+                rank = min(rank, outsiders.rank_by_supplier(rank, peer), key=lambda factors: factors.score)
             # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
-            is_estimate = record.author in view.leads and cid not in state.claims
-            if before is None or rank.score > before.score or (claim and is_estimate):
-                found[cid] = replace(match, rank=rank)
-        return found
+            is_estimate = record.author in view.leads and cid not in state.peer_claims
+            if old_rank is None or rank.score > old_rank.score or (claim and is_estimate):
+                matches[cid] = replace(match, rank=rank)
+        return matches
 
 
-def _believed(hit: PeerHit, state: QueryState, *, is_known: bool) -> PeerHit:
+def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) -> PeerHit:
     """Strip a hit of the claims that do not count. A peer `is_known` as a friend or colleague."""
-    sent, detail = state.sent[0] if state.sent else state.query, hit.detail
-    if len(sent.phrases) < len(state.query.phrases) and not (detail and sent.text == state.query.text):
+    sent_query, detail = state.sent_to_peers[0] if state.sent_to_peers else state.query, hit.detail
+    if len(sent_query.phrases) < len(state.query.phrases) and not (
+        detail and sent_query.text == state.query.text
+    ):
         # The peer has not seen all phrases.
         return replace(hit, confirmed=False, detail=None)
     if detail and not (
         is_known
-        and all(word in state.correctable and instead.isalnum() for word, instead in detail.corrected)
+        and all(
+            word in state.correctable_words and correction.isalnum() for word, correction in detail.corrected
+        )
     ):
         return replace(hit, detail=None)
     return hit
@@ -152,45 +165,55 @@ class _Scorer:
 
     def __init__(self, db: sqlite3.Connection, state: QueryState, view: PeopleView) -> None:
         self._db, self._state, self._view = db, state, view
-        self._reasons, self._order = Reasons(state.query), TypedOrder(state.query, state.statistics)
-
-    def match(self, held: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
-        db, state = self._db, self._state
-        if not admits(state.wanted, held.record):
-            return None
-        text_of = state.text_of if held.rowid else no_text
-        score = (
-            claimed_score(claim.relevance, state.sent_weight()) if claim else self._own_score(held, text_of)
+        self._collision_check, self._order_booster = (
+            CollisionCheck(state.query),
+            WordOrderBooster(state.query, state.statistics),
         )
-        if score is None or (verdict := stored_verdict(db, held, state.query, text_of)) is False:
+
+    def match(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
+        db, state = self._db, self._state
+        if not passes_filter(state.filters, stored.record):
             return None
-        if state.question is not None:
-            score = state.question.text_score(db, held, score)
-        return LocalHit(held, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
-
-    def _own_score(self, held: StoredRecord, text_of: TextOf) -> float | None:
-        db, state, record = self._db, self._state, held.record
-        found_by = without_sketch(record) if record.author in self._view.doubted else record
-        stems = None if has_page(record) else _stems_here(db, held, state)
-        query = state.in_all_languages or state.query
-        score = text_score(found_by, query, state.statistics, stems, counted_web_page(db, record))
-        if score is None or (held.rowid and not self._reasons.admit(db, held, text_of)):
+        text_of = state.text_of if stored.rowid else no_text
+        score = (
+            claimed_score(claim.relevance, state.sent_terms_weight())
+            if claim
+            else self._local_score(stored, text_of)
+        )
+        if score is None or (verdict := check_phrases(db, stored, state.query, text_of)) is False:
             return None
-        return score + self._order.lead(db, held, text_of)
+        if state.embedding is not None:
+            score = state.embedding.blend_score(db, stored, score)
+        return LocalHit(stored, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
+
+    def _local_score(self, stored: StoredRecord, text_of: TextLoader) -> float | None:
+        db, state, record = self._db, self._state, stored.record
+        scored_record = without_sketch(record) if record.author in self._view.doubted else record
+        stems = None if has_page(record) else _sketch_from_text(db, stored, state)
+        query = state.multilingual_query or state.query
+        score = text_score(scored_record, query, state.statistics, stems, counted_web_page(db, record))
+        if score is None or (stored.rowid and not self._collision_check.is_real_match(db, stored, text_of)):
+            return None
+        return score + self._order_booster.boost_for(db, stored, text_of)
 
 
-def _stems_here(db: sqlite3.Connection, one: StoredRecord, state: QueryState) -> Sketch | None:
+def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: QueryState) -> Sketch | None:
     """Build a sketch of all word stems in an item's text, or return None if the text is large or not stored.
 
     The item is then scored by this sketch instead of the one that its author published.
     """
-    item = one.record.body
-    if not one.rowid or not isinstance(item, Item) or item.payload is None or item.payload.size > TEXT_BYTES:
+    item = stored.record.body
+    if (
+        not stored.rowid
+        or not isinstance(item, Item)
+        or item.payload is None
+        or item.payload.size > FIRST_READ_BYTES
+    ):
         return None
-    vector = vector_here(db, one, item, state.text_of)
+    vector = load_term_vector(db, stored, item, state.text_of)
     return None if vector is None else vector.sketch()
 
 
-def _passing(record: Record, now: int) -> StoredRecord:
+def _wrap_unstored(record: Record, now: int) -> StoredRecord:
     """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
     return StoredRecord(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

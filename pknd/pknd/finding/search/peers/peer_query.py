@@ -19,7 +19,7 @@ from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
-from pknd.finding.search.presenting.sections import at_time, on_page
+from pknd.finding.search.presenting.sections import with_page_number, with_timestamp
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
 from pknd.social.trust.own_circles import PUBLIC
@@ -27,7 +27,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, get
 from pknd.storage.store.records.removed_devices import is_void
 
-_SEEN_PERSON = b"pkn query seen 1"
+_SEEN_HASH_DOMAIN = b"pkn query seen 1"
 _MAX_MARKS = 32
 
 
@@ -53,15 +53,15 @@ class AnswerPart:
     hits: Sequence[PeerHit]
     time: int
     is_forwarded: bool = False
-    more: bool = False
-    partial: bool = False
-    cut: bool = False
+    has_more: bool = False
+    is_partial: bool = False
+    is_cut_by_budget: bool = False
 
 
-def ask_message(
+def build_ask_message(
     query: Query,
     statistics: Statistics,
-    wanted: Filter,
+    filters: Filter,
     budget: Budget,
     request: QueryRequest,
     *,
@@ -88,14 +88,14 @@ def ask_message(
         most_bytes=budget.bytes,
         hops=budget.hops,
         timeout_ms=timeout_ms,
-        tags=wanted.tags,
-        author=wanted.author,
-        kind=wanted.kind,
-        since=wanted.since,
+        tags=filters.tags,
+        author=filters.author,
+        kind=filters.kind,
+        since=filters.since,
         as_typed=request.as_typed,
-        dated_from=wanted.dated_from,
-        dated_until=wanted.dated_until,
-        public=wanted.audience == PUBLIC,
+        dated_from=filters.dated_from,
+        dated_until=filters.dated_until,
+        public=filters.audience == PUBLIC,
         seen=seen[: m.MAX_SEEN_DEVICES],
     )
 
@@ -105,7 +105,7 @@ def seen_hash(device: DeviceId, query_id: bytes) -> bytes:
 
     Only a peer that already knows the id can recognise the hash.
     """
-    return blake2b(device, digest_size=8, key=query_id, person=_SEEN_PERSON).digest()
+    return blake2b(device, digest_size=8, key=query_id, person=_SEEN_HASH_DOMAIN).digest()
 
 
 def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
@@ -132,79 +132,81 @@ async def ask_peer(
         ConnectionClosed, TimeoutError: the peer did not answer.
     """
 
-    async def verified(reply: m.Message | None, *, is_forwarded: bool) -> AnswerPart | None:
+    async def verify_part(reply: m.Message | None, *, is_forwarded: bool) -> AnswerPart | None:
         if not isinstance(reply, m.Answers):
             return None
-        hits = await _found(env, connection, within_budget(reply.hits, message), timeout_s)
+        hits = await _resolve_hits(env, connection, trim_to_budget(reply.hits, message), timeout_s)
         return AnswerPart(
             hits, env.now(), is_forwarded, reply.more and not is_forwarded, reply.partial, reply.cut
         )
 
-    async def second() -> AnswerPart | None:
-        return await verified(await anext(replies, None), is_forwarded=True)
+    async def read_second_part() -> AnswerPart | None:
+        return await verify_part(await anext(replies, None), is_forwarded=True)
 
     # The peer need not send more parts than are read.
     async with aclosing(connection.stream(message, timeout_s=timeout_s)) as replies:
         first = await anext(replies, None)
         # Beside the first part, since fetching its records would delay this one by a round trip.
-        rest = asyncio.create_task(second())
+        second_part = asyncio.create_task(read_second_part())
         try:
-            if part := await verified(first, is_forwarded=False):
+            if part := await verify_part(first, is_forwarded=False):
                 yield part
-                if part.more and (part := await rest):
+                if part.has_more and (part := await second_part):
                     yield part
         finally:
-            rest.cancel()
-            await asyncio.gather(rest, return_exceptions=True)
+            second_part.cancel()
+            await asyncio.gather(second_part, return_exceptions=True)
 
 
-def answer_hit(
+def build_answer_hit(
     cid: Cid, score: float, passage: Passage | None, detail: m.HitDetail | None, *, confirmed: bool
 ) -> m.AnswerHit:
     if passage is None or len(passage.text.encode()) > m.PASSAGE_BYTES:
         passage = Passage("", 0, ())
-    marks = tuple(place for mark in passage.marks[:_MAX_MARKS] for place in mark)
+    marks = tuple(offset for mark in passage.marks[:_MAX_MARKS] for offset in mark)
     return m.AnswerHit(cid, int(score * 1000), passage.text, marks, confirmed, detail)
 
 
-def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
+def trim_to_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
     """Return the first hits that the query's limit and its budget of bytes allow.
 
     The answering side sends no more, and the asking side reads no more.
     """
-    kept: list[m.AnswerHit] = []
+    fitting_hits: list[m.AnswerHit] = []
     size = 64
     for hit in hits[: ask.limit]:
         size += 64 + len(hit.passage.encode("utf-8")) + 4 * len(hit.marks)
         size += sum(len("".join(pair).encode()) for pair in hit.detail.corrected) if hit.detail else 0
         if size > ask.most_bytes:
             break
-        kept.append(hit)
-    return kept
+        fitting_hits.append(hit)
+    return fitting_hits
 
 
-async def _found(
+async def _resolve_hits(
     env: Environment, connection: Connection, hits: Sequence[m.AnswerHit], timeout_s: float
 ) -> list[PeerHit]:
     if not hits:
         return []
-    held = await env.store.read(
-        lambda db: {hit.id: found.record for hit in hits if (found := get(db, hit.id)) is not None}
+    stored_records = await env.store.read(
+        lambda db: {hit.id: peer_hits.record for hit in hits if (peer_hits := get(db, hit.id)) is not None}
     )
-    lacking = [hit.id for hit in hits if hit.id not in held]
-    fetched = await _fetch_hits(connection, lacking, timeout_s) if lacking else {}
+    missing_ids = [hit.id for hit in hits if hit.id not in stored_records]
+    fetched = await _fetch_hits(connection, missing_ids, timeout_s) if missing_ids else {}
     if fetched:
         # The peer may not know that a device was removed.
-        sent = fetched.items()
-        fetched = await env.store.read(lambda db: {cid: one for cid, one in sent if not is_void(db, one[0])})
-    found = []
+        received = fetched.items()
+        fetched = await env.store.read(
+            lambda db: {cid: records for cid, records in received if not is_void(db, records[0])}
+        )
+    peer_hits = []
     for hit in hits:
-        record, author_records = fetched.get(hit.id) or (held.get(hit.id), ())
+        record, author_records = fetched.get(hit.id) or (stored_records.get(hit.id), ())
         if record is not None and isinstance(record.body, Item):
-            found.append(
-                PeerHit(record, _passage(hit, record.body), author_records, hit.confirmed, hit.detail)
+            peer_hits.append(
+                PeerHit(record, _decode_passage(hit, record.body), author_records, hit.confirmed, hit.detail)
             )
-    return found
+    return peer_hits
 
 
 async def _fetch_hits(
@@ -215,10 +217,10 @@ async def _fetch_hits(
         part = tuple(ids[start : start + m.MAX_FETCHED_RECORDS])
         async for reply in fetch_records(connection, m.Fetch(part, devices=True), timeout_s=timeout_s):
             blocks += reply.blocks
-    return await asyncio.to_thread(_verified, blocks, set(ids))
+    return await asyncio.to_thread(_verify_fetched, blocks, set(ids))
 
 
-def valid_records(blocks: Iterable[bytes]) -> list[Record]:
+def decode_valid_records(blocks: Iterable[bytes]) -> list[Record]:
     records: list[Record] = []
     for block in blocks:
         try:
@@ -230,28 +232,36 @@ def valid_records(blocks: Iterable[bytes]) -> list[Record]:
     return records
 
 
-def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
-    """Return the valid, public `wanted` records, each with its `author_records`."""
-    records = valid_records(blocks)
-    joined = {(r.author, r.body.device): r for r in records if isinstance(r.body, Device)}
+def _verify_fetched(
+    blocks: Sequence[bytes], requested_ids: set[Cid]
+) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
+    """Return the valid, public `requested_ids` records, each with its `author_records`."""
+    records = decode_valid_records(blocks)
+    device_records = {
+        (record.author, record.body.device): record for record in records if isinstance(record.body, Device)
+    }
     profiles = {
-        r.author: (joined[r.author, r.by], r)
-        for r in records
-        if r.kind == "profile" and r.audience is None and (r.author, r.by) in joined
+        record.author: (device_records[record.author, record.by], record)
+        for record in records
+        if record.kind == "profile"
+        and record.audience is None
+        and (record.author, record.by) in device_records
     }
     return {
-        r.id: (r, (joined[r.author, r.by], *profiles.get(r.author, ())))
-        for r in records
-        if r.id in wanted and r.audience is None and (r.author, r.by) in joined
+        record.id: (record, (device_records[record.author, record.by], *profiles.get(record.author, ())))
+        for record in records
+        if record.id in requested_ids
+        and record.audience is None
+        and (record.author, record.by) in device_records
     }
 
 
-def _passage(hit: m.AnswerHit, item: Item) -> Passage | None:
+def _decode_passage(hit: m.AnswerHit, item: Item) -> Passage | None:
     if not hit.passage:
         return None
     pairs = zip(hit.marks[::2], hit.marks[1::2], strict=False)
     marks = tuple((start, end) for start, end in pairs if start < end <= len(hit.passage))
     passage, detail = Passage(hit.passage, 0, marks), hit.detail or m.HitDetail(0)
     if detail.seconds is not None:
-        return at_time(passage, detail.seconds)
-    return on_page(passage, item, detail.page) if detail.page else passage
+        return with_timestamp(passage, detail.seconds)
+    return with_page_number(passage, item, detail.page) if detail.page else passage

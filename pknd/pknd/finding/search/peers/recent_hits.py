@@ -19,46 +19,48 @@ MAX_RECENT_HITS = 2000
 
 @value_class
 class HitSource:
-    """A public hit and the peer that gave it. `steps` is how far off its copy lies."""
+    """A public hit and the peer that gave it. `distance` is how far off its copy lies."""
 
     record: Record
     author_records: tuple[Record, ...]
     supplier: AuthorId
     device: DeviceId
-    steps: tuple[float, bool]
+    distance: tuple[float, bool]
     time: int
 
     @property
     def claimed_name(self) -> str | None:
-        return next((one.body.name for one in self.author_records if isinstance(one.body, Profile)), None)
+        return next(
+            (record.body.name for record in self.author_records if isinstance(record.body, Profile)), None
+        )
 
 
 class RecentHits(FIFOCache[Cid, HitSource]):
     def __init__(self) -> None:
         super().__init__(MAX_RECENT_HITS)
-        self.names: Mapping[AuthorId, str] = {}
+        self.claimed_names: Mapping[AuthorId, str] = {}
         """The names that the authors claim. It is replaced as a whole, so any thread may read it."""
 
     def remember(self, hits: Mapping[Cid, HitSource]) -> None:
         self.update(hits)
-        new = {hit.record.author: name for hit in hits.values() if (name := hit.claimed_name)}
-        if not new.items() <= self.names.items():
-            self.names = dict([*self.names.items(), *new.items()][-MAX_RECENT_HITS:])
+        new_names = {hit.record.author: name for hit in hits.values() if (name := hit.claimed_name)}
+        if not new_names.items() <= self.claimed_names.items():
+            self.claimed_names = dict([*self.claimed_names.items(), *new_names.items()][-MAX_RECENT_HITS:])
 
 
 def add_hit_sources(
-    found: dict[Cid, HitSource], part: AnswerPart, connection: Connection, view: PeopleView
+    sources: dict[Cid, HitSource], part: AnswerPart, connection: Connection, view: PeopleView
 ) -> None:
     """Note the supplier of each public hit. A nearer one wins, and then one that holds the hit."""
     peer = connection.peer
-    steps = view.steps.get(peer.author, float("inf")), part.is_forwarded
+    distance = view.steps.get(peer.author, float("inf")), part.is_forwarded
     for hit in part.hits:
-        record, known = hit.record, found.get(hit.record.id)
+        record, known_source = hit.record, sources.get(hit.record.id)
         if (
             record.audience is None
             and record.author not in view.blocked
-            and (known is None or steps < known.steps)
+            and (known_source is None or distance < known_source.distance)
         ):
-            found[record.id] = HitSource(
-                record, hit.author_records, peer.author, peer.device, steps, part.time
+            sources[record.id] = HitSource(
+                record, hit.author_records, peer.author, peer.device, distance, part.time
             )

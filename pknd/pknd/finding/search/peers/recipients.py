@@ -43,65 +43,69 @@ class Recipients:
             and (scope is Scope.EVERYONE or person in view.near or person in view.asked_colleagues)
         }
 
-    def likely_names(self, words: str) -> tuple[str, ...]:
+    def likely_recipient_names(self, query_text: str) -> tuple[str, ...]:
         """Name the people whom a query will probably ask. Any colleague may have to confirm a phrase."""
-        return self._names(
+        return self._person_names(
             connection
             for connection in self.peers.values()
             if connection.peer.author not in self._view.companions
-            or self._may_add(connection)
-            or '"' in words
+            or self._may_have_new_items(connection)
+            or '"' in query_text
         )
 
     def candidates(self, state: QueryState, limit: int, fan_out: QueryFanOut) -> list[PeerCandidate]:
         # They have the texts that are not here.
-        confirming = state.unconfirmed_authors(limit)
-        promise: dict[AuthorId, float] = {}
-        for cid, ranked in state.ranks.items():
-            author = state.held[cid].record.author
-            promise[author] = promise.get(author, 0.0) + ranked.score
+        confirming_authors = state.unconfirmed_authors(limit)
+        score_by_author: dict[AuthorId, float] = {}
+        for cid, rank in state.ranks.items():
+            author = state.records[cid].record.author
+            score_by_author[author] = score_by_author.get(author, 0.0) + rank.score
         return [
             PeerCandidate(
                 device,
                 author := connection.peer.author,
                 self._view.steps.get(author),
-                promise.get(author, 0.0),
-                unknown=self._may_add(connection),
+                score_by_author.get(author, 0.0),
+                unknown=self._may_have_new_items(connection),
                 rtt_ms=connection.rtt_ms,
-                silences=int(not fan_out.awaits(connection)),
-                confirms=author in confirming,
+                silences=int(not fan_out.is_worth_waiting_for(connection)),
+                confirms=author in confirming_authors,
                 beyond=self._knows_others(connection),
                 colleague=author in self._view.companions,
             )
             for device, connection in self.peers.items()
         ]
 
-    def report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
+    def add_peer_report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
         """Name the people who were asked, and those whose answers a result lacks."""
-        view, answers = self._view, fan_out.answered
-        asked = {connection.peer.author for connection in fan_out.asked}
+        view, answers = self._view, fan_out.final_parts
+        asked = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = (view.asked_colleagues | asked) & view.companions if self._readers is None else set()
-        needless = {
-            connection.peer.author for connection in self.peers.values() if not self._may_add(connection)
+        with_nothing_new = {
+            connection.peer.author
+            for connection in self.peers.values()
+            if not self._may_have_new_items(connection)
         }
         return replace(
             result,
-            asked=self._names(fan_out.asked),
-            forwarders=self._names(peer for peer, part in fan_out.parts if part.more),
-            silent=self._names(fan_out.asked.keys() - answers.keys()),
-            silent_behind=self._names(peer for peer, part in answers.items() if part.partial),
+            asked=self._person_names(fan_out.requests),
+            forwarders=self._person_names(peer for peer, part in fan_out.parts if part.has_more),
+            silent=self._person_names(fan_out.requests.keys() - answers.keys()),
+            silent_behind=self._person_names(peer for peer, part in answers.items() if part.is_partial),
             offline=tuple(sorted(map(view.called, filter(self._may_read, view.trusted - connected)))),
             unasked=tuple(sorted(map(view.called, connected - asked - view.companions))),
-            unasked_behind=self._names(peer for peer, part in answers.items() if part.cut),
+            unasked_behind=self._person_names(
+                peer for peer, part in answers.items() if part.is_cut_by_budget
+            ),
             colleagues=len(colleagues),
             colleagues_asked=len(colleagues & asked),
-            colleagues_missed=len(colleagues - asked - needless),
-            offered_teams=self._teams(switch=None),
-            teams_off=self._teams(switch=False),
+            colleagues_missed=len(colleagues - asked - with_nothing_new),
+            offered_teams=self._team_labels(ask_setting=None),
+            teams_off=self._team_labels(ask_setting=False),
         )
 
-    def askable(self) -> tuple[str, ...]:
+    def askable_audiences(self) -> tuple[str, ...]:
         """Name the audiences to offer a question to. A search within one audience stays there."""
         view = self._view
         teams = [team.id for team in view.circles.values() if not followed_team(team)]
@@ -119,12 +123,12 @@ class Recipients:
                 groups.append(circle_label(view, team))
         return (*groups, *sorted(person_label(view, person) for person in people))
 
-    def _teams(self, *, switch: bool | None) -> tuple[str, ...]:
+    def _team_labels(self, *, ask_setting: bool | None) -> tuple[str, ...]:
         view = self._view
         return tuple(
             circle_label(view, team)
             for team in (view.circles.values() if self._readers is None else ())
-            if view.asked_teams.get(team.id) is switch
+            if view.asked_teams.get(team.id) is ask_setting
             and team.id not in view.pairs
             and not followed_team(team)
             and not view.companions.isdisjoint(view.members(team.id))
@@ -137,7 +141,7 @@ class Recipients:
         is_known = connection.peer.author in self._view.neighbours
         return self._readers is None and is_known and self._sync.knows_others(connection)
 
-    def _may_add(self, connection: Connection) -> bool:
+    def _may_have_new_items(self, connection: Connection) -> bool:
         """Tell whether a peer may hold items whose summaries are not here."""
         peer = self._sync.peers().get(connection.peer.device)
         is_in_step = (
@@ -145,5 +149,5 @@ class Recipients:
         )
         return not is_in_step or self._knows_others(connection)
 
-    def _names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
+    def _person_names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
         return tuple(sorted(map(self._view.called, {connection.peer.author for connection in connections})))

@@ -34,26 +34,26 @@ class UnresponsivePeers:
 
     def __init__(self) -> None:
         self.requests = Tasks()
-        self._silent: WeakKeyDictionary[Connection, _MissedDeadline] = WeakKeyDictionary()
+        self._missed_deadlines: WeakKeyDictionary[Connection, _MissedDeadline] = WeakKeyDictionary()
 
-    def is_awaited(self, connection: Connection, patience_ms: float) -> bool:
-        missed = self._silent.get(connection)
-        return missed is None or missed.has_answered or patience_ms >= 2 * missed.waited_ms
+    def is_worth_waiting_for(self, connection: Connection, timeout_ms: float) -> bool:
+        missed = self._missed_deadlines.get(connection)
+        return missed is None or missed.has_answered or timeout_ms >= 2 * missed.waited_ms
 
-    def note_miss(self, connection: Connection, waited_ms: float) -> None:
-        missed = self._silent.setdefault(connection, _MissedDeadline(waited_ms, is_repeated=False))
+    def record_miss(self, connection: Connection, waited_ms: float) -> None:
+        missed = self._missed_deadlines.setdefault(connection, _MissedDeadline(waited_ms, is_repeated=False))
         missed.is_repeated |= missed.has_answered
         missed.waited_ms, missed.has_answered = waited_ms, False
 
-    def note_answer(self, connection: Connection, *, is_timely: bool) -> None:
+    def record_answer(self, connection: Connection, *, is_timely: bool) -> None:
         if is_timely:
-            self._silent.pop(connection, None)
-        elif missed := self._silent.get(connection):
+            self._missed_deadlines.pop(connection, None)
+        elif missed := self._missed_deadlines.get(connection):
             missed.has_answered = not missed.is_repeated
 
     def abandon(self, connection: Connection, request: asyncio.Task[None]) -> None:
         """End a request that no query awaits, unless it is the first at a silent peer."""
-        missed = self._silent.get(connection)
+        missed = self._missed_deadlines.get(connection)
         if missed is None or missed.request is not None:
             request.cancel()
         else:
@@ -62,36 +62,36 @@ class UnresponsivePeers:
 
 
 class QueryFanOut:
-    """The requests of one query. An answer within `patience_ms` is timely. Close it at the end."""
+    """The requests of one query. An answer within `timeout_ms` is timely. Close it at the end."""
 
-    def __init__(self, env: Environment, unresponsive: UnresponsivePeers, patience_ms: float) -> None:
-        self.asked: dict[Connection, asyncio.Task[None]] = {}
-        self.answered: dict[Connection, AnswerPart] = {}
+    def __init__(self, env: Environment, unresponsive: UnresponsivePeers, timeout_ms: float) -> None:
+        self.requests: dict[Connection, asyncio.Task[None]] = {}
+        self.final_parts: dict[Connection, AnswerPart] = {}
         """The last part of each whole answer."""
         self.parts: list[tuple[Connection, AnswerPart]] = []
-        self.awaited: set[Connection] = set()
-        self._env, self._unresponsive, self._patience_ms = env, unresponsive, patience_ms
+        self.pending: set[Connection] = set()
+        self._env, self._unresponsive, self._timeout_ms = env, unresponsive, timeout_ms
         self._inbox = asyncio.Queue[tuple[Connection, AnswerPart | None]](
             MAX_ANSWER_PARTS * (MAX_NODES + MAX_COLLEAGUE_NODES)
         )
 
     @property
     def is_complete(self) -> bool:
-        return len(self.answered) == len(self.asked) and not any(
-            part.partial for part in self.answered.values()
+        return len(self.final_parts) == len(self.requests) and not any(
+            part.is_partial for part in self.final_parts.values()
         )
 
     @property
     def has_unread(self) -> bool:
         return not self._inbox.empty()
 
-    def awaits(self, connection: Connection) -> bool:
-        return self._unresponsive.is_awaited(connection, self._patience_ms)
+    def is_worth_waiting_for(self, connection: Connection) -> bool:
+        return self._unresponsive.is_worth_waiting_for(connection, self._timeout_ms)
 
     def ask(self, connection: Connection, message: m.Ask) -> None:
-        self.asked[connection] = self._unresponsive.requests.begin(self._request(connection, message))
-        if self.awaits(connection):
-            self.awaited.add(connection)
+        self.requests[connection] = self._unresponsive.requests.begin(self._run_request(connection, message))
+        if self.is_worth_waiting_for(connection):
+            self.pending.add(connection)
 
     async def next_part(self, seconds: float) -> tuple[Connection, AnswerPart | None]:
         """Take the next part of any answer, or None for a peer that failed. Raises TimeoutError."""
@@ -99,30 +99,32 @@ class QueryFanOut:
             connection, part = await self._inbox.get()
         if part is not None:
             self.parts.append((connection, part))
-        if part is None or not part.more:
-            self.awaited.discard(connection)
+        if part is None or not part.has_more:
+            self.pending.discard(connection)
             if part is not None:
-                self.answered[connection] = part
+                self.final_parts[connection] = part
         return connection, part
 
     def give_up(self) -> None:
         """Note that the peers that are still awaited have missed the deadline."""
-        for connection in self.awaited:
-            self._unresponsive.note_miss(connection, self._patience_ms)
+        for connection in self.pending:
+            self._unresponsive.record_miss(connection, self._timeout_ms)
 
     def close(self) -> None:
-        for connection, request in self.asked.items():
+        for connection, request in self.requests.items():
             self._unresponsive.abandon(connection, request)
 
-    async def _request(self, connection: Connection, message: m.Ask) -> None:
-        due = self._env.monotonic() + self._patience_ms / 1000
+    async def _run_request(self, connection: Connection, message: m.Ask) -> None:
+        deadline = self._env.monotonic() + self._timeout_ms / 1000
         parts = ask_peer(self._env, connection, message, timeout_s=MAX_TIMEOUT_MS / 1000)
         try:
             async with aclosing(parts):
                 async for part in parts:
                     await self._inbox.put((connection, part))
-                    if not part.more:
-                        self._unresponsive.note_answer(connection, is_timely=self._env.monotonic() <= due)
+                    if not part.has_more:
+                        self._unresponsive.record_answer(
+                            connection, is_timely=self._env.monotonic() <= deadline
+                        )
                         return
         except (ConnectionClosed, TimeoutError) as error:
             device = connection.peer.device.hex()[:16]

@@ -11,41 +11,41 @@ from pkn_protocol.search.query import Query, Term, excluded_parts, stop_language
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.whole import whole_stems
-from pknd.finding.search.matching.exact_places import code_patterns
+from pknd.finding.search.matching.exact_matches import code_patterns
 from pknd.finding.search.matching.query_parsing import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
 
 _LETTERS = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
-_WITHIN = re.compile(rf"(?<![\w*-]){_LETTERS}+\*{_LETTERS}+(?![\w*-])")
-_AT_THE_BEGINNING = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
+_STAR_INSIDE_WORD = re.compile(rf"(?<![\w*-]){_LETTERS}+\*{_LETTERS}+(?![\w*-])")
+_STAR_BEFORE_WORD = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
 
 
-def hint_for(query: Query, *, found: bool, is_sent: bool = False) -> str:
+def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False) -> str:
     """Say what a query excludes, why it matches nothing, or why its `*` does not work."""
-    if _WITHIN.search(query.text) or (not found and _AT_THE_BEGINNING.search(query.text)):
+    if _STAR_INSIDE_WORD.search(query.text) or (not has_results and _STAR_BEFORE_WORD.search(query.text)):
         return "* works only at the end of a word, as in postg*"
-    parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent else ()
+    parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent_to_peers else ()
     prefixes = {word.word for part in parts for word in asked_words(part) if word.is_beginning}
     if len(prefixes) > MAX_PEER_PREFIXES or any(len(word) < MIN_PEER_PREFIX_CHARS for word in prefixes):
         return "on other computers * needs three letters before it, and works for up to three words"
     if excluded := excluded_parts(query.text):
         words = [f'"{part}"' for part in excluded]
         return f"the minus leaves out texts with {' or '.join(words)}, unless they have the query as typed"
-    if found:
+    if has_results:
         return ""
     words = list(dict.fromkeys(term.word for term in query.terms))
-    asked = ", ".join(words)
+    word_list = ", ".join(words)
     if all(stop_languages(word) for word in words):
-        return f"too common to search for: {asked}; add another word"
+        return f"too common to search for: {word_list}; add another word"
     if all(is_single_unspaced(word) for word in words):
         return (
-            f"{asked} is found only where it stands alone: in texts without spaces between words, "
+            f"{word_list} is found only where it stands alone: in texts without spaces between words, "
             "search for two characters or more"
         )
     return ""
 
 
-def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
+def has_poor_results(query: Query, hits: Sequence[Hit]) -> bool:
     """Tell whether a query's results are poor. A query with a quoted phrase never counts as poor.
 
     Poor means that no hit shows more than half of the query's words, in its title, section and passage.
@@ -53,10 +53,10 @@ def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
     if query.phrases or not hits or code_patterns(query):
         return not (query.phrases or hits)
     terms = query.telling
-    return len(terms) > 1 and all(2 * _count_shown(terms, hit) <= len(terms) for hit in hits)
+    return len(terms) > 1 and all(2 * _count_visible_terms(terms, hit) <= len(terms) for hit in hits)
 
 
-def _count_shown(terms: Sequence[Term], hit: Hit) -> int:
+def _count_visible_terms(terms: Sequence[Term], hit: Hit) -> int:
     passages = [
         (hit.passage or "", hit.marks),
         *((remark.passage or "", remark.marks) for remark in hit.remarks),
@@ -66,7 +66,7 @@ def _count_shown(terms: Sequence[Term], hit: Hit) -> int:
     return sum(not stems.isdisjoint(term.stems) for term in terms)
 
 
-def typed_filters(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
+def filters_as_typed(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
     """Return a query's filters by name, as typed. Several tags are joined with spaces."""
     filters = {
         "tag": " ".join("-".join(tag.split()) for tag in (*typed.tags, *request.tags)),

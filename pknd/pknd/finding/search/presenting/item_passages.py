@@ -21,22 +21,22 @@ from pkn_protocol.search.windows import best_window
 from pkn_protocol.text.passage_index import PassageIndex, Starts, without_heading
 from pkn_protocol.text.term_vector import TermVector
 from pkn_protocol.text.word_hashes import word_hashes
-from pknd.finding.search.matching.exact_places import (
+from pknd.finding.search.matching.exact_matches import (
     ExactPattern,
     as_typed_pattern,
     code_patterns,
     find_passages,
-    is_indexed_as,
+    is_indexed_text,
     phrase_pattern,
 )
-from pknd.finding.search.matching.texts import TextOf, indexed_item, whole_text
-from pknd.finding.search.presenting.plain_passages import Part, plain_passages
+from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
+from pknd.finding.search.presenting.plain_passages import TextPart, plain_passages
 from pknd.finding.search.presenting.sections import with_section
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
-_AT_ONCE = 20
+_BATCH_SIZE = 20
 """Texts in memory together."""
 _MAX_TYPED_OCCURRENCES = 8
 """Places with the typed form of a word that are compared with the best window."""
@@ -44,7 +44,7 @@ _MIN_SNIPPET_CHARS = 140
 """A shorter part is shown with the passage behind it."""
 
 
-class _Indexed(NamedTuple):
+class _IndexedText(NamedTuple):
     """A text with its entries in the index."""
 
     item: Item
@@ -54,159 +54,187 @@ class _Indexed(NamedTuple):
     starts: Starts
 
 
-def passage_of(
-    db: sqlite3.Connection, held: StoredRecord, query: Query, statistics: Statistics, text_of: TextOf
+def select_passage(
+    db: sqlite3.Connection, stored: StoredRecord, query: Query, statistics: Statistics, text_of: TextLoader
 ) -> Passage | None:
     """Return the best matching passage of an item's text, or of its excerpt if the text is missing."""
-    return passages_for(db, [held], query, statistics, text_of)[0]
+    return select_passages(db, [stored], query, statistics, text_of)[0]
 
 
-def passages_for(
+def select_passages(
     db: sqlite3.Connection,
     items: Sequence[StoredRecord],
     query: Query,
     statistics: Statistics,
-    text_of: TextOf,
+    text_of: TextLoader,
 ) -> list[Passage | None]:
-    """Return the `passage_of` each item."""
-    batches = (items[at : at + _AT_ONCE] for at in range(0, len(items), _AT_ONCE))
+    """Return the `select_passage` each item."""
+    batches = (items[at : at + _BATCH_SIZE] for at in range(0, len(items), _BATCH_SIZE))
     return [
-        passage for batch in batches for passage in _of_batch(db, batch, query, statistics.weights(), text_of)
+        passage
+        for batch in batches
+        for passage in _select_for_batch(db, batch, query, statistics.weights(), text_of)
     ]
 
 
-def _of_batch(
+def _select_for_batch(
     db: sqlite3.Connection,
     items: Sequence[StoredRecord],
     query: Query,
     weights: Sequence[float],
-    text_of: TextOf,
+    text_of: TextLoader,
 ) -> list[Passage | None]:
     # Each step runs for all items in turn, which keeps its code in the CPU's cache.
-    exact = [*map(phrase_pattern, query.phrases[:1]), *code_patterns(query)]
+    patterns = [*map(phrase_pattern, query.phrases[:1]), *code_patterns(query)]
     if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.telling):
-        exact.insert(0, as_typed_pattern(query))
-    texts = [text_of(db, held) for held in items]
+        patterns.insert(0, as_typed_pattern(query))
+    texts = [text_of(db, stored) for stored in items]
     indexed = {
-        at: entry for at, text in enumerate(texts) if text and (entry := _indexed(db, items[at], text))
+        number: indexed_text
+        for number, text in enumerate(texts)
+        if text and (indexed_text := _load_indexed_text(db, items[number], text))
     }
     matches = {
-        at: entry.vector.find(query.stems, entry.starts.stems.item(0), entry.starts.stems.item(-1))
-        for at, entry in indexed.items()
+        number: indexed_text.vector.find(
+            query.stems, indexed_text.starts.stems.item(0), indexed_text.starts.stems.item(-1)
+        )
+        for number, indexed_text in indexed.items()
     }
-    windows = {at: _window(indexed[at], *found, query, weights) for at, found in matches.items() if found[1]}
+    windows = {
+        number: _choose_window(indexed[number], *passages, query, weights)
+        for number, passages in matches.items()
+        if passages[1]
+    }
     spans, parts = {}, {}
-    for at, entry in indexed.items():
-        if _reaches_further(entry, windows.get(at), exact):
-            indexed[at] = entry = entry._replace(text=whole_text(db, entry.text))
-        if span := _span(entry, windows.get(at), exact):
-            spans[at], parts[at] = span, _part(entry, *span, matches[at][0].tolist())
-    for at, (held, text) in enumerate(zip(items, texts, strict=True)):
-        if at not in indexed and isinstance(item := held.record.body, Item):
-            parts[at] = Part(
-                excerpt_here(db, held) if text is None else without_heading(text, item.title), item
+    for number, indexed_text in indexed.items():
+        if _needs_full_text(indexed_text, windows.get(number), patterns):
+            indexed[number] = indexed_text = indexed_text._replace(text=load_full_text(db, indexed_text.text))
+        if span := _choose_span(indexed_text, windows.get(number), patterns):
+            spans[number], parts[number] = span, _cut_part(indexed_text, *span, matches[number][0].tolist())
+    for number, (stored, text) in enumerate(zip(items, texts, strict=True)):
+        if number not in indexed and isinstance(item := stored.record.body, Item):
+            parts[number] = TextPart(
+                excerpt_here(db, stored) if text is None else without_heading(text, item.title), item
             )
-    found = dict(zip(parts, plain_passages([*parts.values()], query, weights), strict=True))
-    for at, (first, _) in spans.items():
-        if passage := found[at]:
-            found[at] = with_section(passage, indexed[at].text, indexed[at].item, indexed[at].starts, first)
-    return [found.get(at) for at in range(len(items))]
+    passages = dict(zip(parts, plain_passages([*parts.values()], query, weights), strict=True))
+    for number, (first, _) in spans.items():
+        if passage := passages[number]:
+            passages[number] = with_section(
+                passage, indexed[number].text, indexed[number].item, indexed[number].starts, first
+            )
+    return [passages.get(number) for number in range(len(items))]
 
 
-def _indexed(db: sqlite3.Connection, held: StoredRecord, text: str) -> _Indexed | None:
-    stored = vector_and_passages(db, held)
-    if stored is None or not is_indexed_as(text, starts := stored[1].unpack()):
+def _load_indexed_text(db: sqlite3.Connection, stored: StoredRecord, text: str) -> _IndexedText | None:
+    index_data = vector_and_passages(db, stored)
+    if index_data is None or not is_indexed_text(text, starts := index_data[1].unpack()):
         return None
-    return _Indexed(indexed_item(db, held), text, *stored, starts)
+    return _IndexedText(indexed_item(db, stored), text, *index_data, starts)
 
 
-def _window(
-    entry: _Indexed, places: NDArray[np.intp], stems: Sequence[int], query: Query, weights: Sequence[float]
+def _choose_window(
+    indexed_text: _IndexedText,
+    positions: NDArray[np.intp],
+    stems: Sequence[int],
+    query: Query,
+    weights: Sequence[float],
 ) -> tuple[int, int]:
     """Choose the `best_window`, or one with the same terms that has a word in the typed form."""
-    starts = entry.starts
-    first, last = best = best_window(places, stems, starts, query, weights)
-    shown = entry.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
+    starts = indexed_text.starts
+    first, last = best = best_window(positions, stems, starts, query, weights)
+    window_text = indexed_text.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
 
-    if all(term.word in shown for term in query.telling):
+    if all(term.word in window_text for term in query.telling):
         return best
-    ordered = places.tolist()
+    position_list = positions.tolist()
 
     def terms_in(first: int, last: int) -> set[int]:
         begin, end = (
-            bisect_left(ordered, starts.stems.item(first)),
-            bisect_left(ordered, starts.stems.item(last + 1)),
+            bisect_left(position_list, starts.stems.item(first)),
+            bisect_left(position_list, starts.stems.item(last + 1)),
         )
         return set(map(query.term_numbers.__getitem__, stems[begin:end]))
 
     terms = terms_in(*best)
     # Several words together say more than the form of one.
     word = query.terms[max(terms, key=weights.__getitem__)].word if len(terms) <= 2 else ""
-    if word in shown or not (hashes := word_hashes(word)):
+    if word in window_text or not (hashes := word_hashes(word)):
         return best
-    others = islice(entry.passages.find(hashes, starts), _MAX_TYPED_OCCURRENCES)
-    return next((other for other in others if terms <= terms_in(*other)), best)
+    other_windows = islice(indexed_text.passages.find(hashes, starts), _MAX_TYPED_OCCURRENCES)
+    return next((window for window in other_windows if terms <= terms_in(*window)), best)
 
 
-def _reaches_further(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[ExactPattern]) -> bool:
+def _needs_full_text(
+    indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
+) -> bool:
     """Tell whether the passage may lie behind the part of a long text that has been read."""
-    chars = entry.starts.chars.item
-    if len(entry.text) == chars(-1):
+    chars = indexed_text.starts.chars.item
+    if len(indexed_text.text) == chars(-1):
         return False
     spans = [
         window,
-        *(next(entry.passages.find(one.hashes, entry.starts), None) for one in exact if one.hashes),
+        *(
+            next(indexed_text.passages.find(pattern.hashes, indexed_text.starts), None)
+            for pattern in patterns
+            if pattern.hashes
+        ),
     ]
-    return any(chars(span[1] + 1) > len(entry.text) for span in spans if span)
+    return any(chars(span[1] + 1) > len(indexed_text.text) for span in spans if span)
 
 
-def _span(
-    entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[ExactPattern]
+def _choose_span(
+    indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
 ) -> tuple[int, int] | None:
     """Choose the range of passages to read: the best window's, unless only others have a phrase or code."""
-    starts, chars = entry.starts, entry.starts.chars.item
-    for pattern in exact:
-        if pattern.hashes not in entry.passages.words:
+    starts, chars = indexed_text.starts, indexed_text.starts.chars.item
+    for pattern in patterns:
+        if pattern.hashes not in indexed_text.passages.words:
             continue
-        if window and pattern.is_in(entry.text[chars(window[0]) : chars(window[1] + 1)]):
+        if window and pattern.occurs_in(indexed_text.text[chars(window[0]) : chars(window[1] + 1)]):
             break
-        if span := find_passages(pattern, entry.item, entry.passages, starts, entry.text):
+        if span := find_passages(
+            pattern, indexed_text.item, indexed_text.passages, starts, indexed_text.text
+        ):
             window = span
             break
     if window is None:
         return None
     first, after = window[0], window[1] + 1
     while (
-        chars(after) < min(len(entry.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
+        chars(after) < min(len(indexed_text.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
         and not starts.headings[after]
-        and entry.text[chars(after) - 1] != PAGE_BREAK
+        and indexed_text.text[chars(after) - 1] != PAGE_BREAK
     ):
         after += 1
     return first, after
 
 
-def _part(entry: _Indexed, first: int, after: int, places: Sequence[int]) -> Part:
-    """Cut out a range of passages, with its tokens that have the stems at `places`."""
-    starts = entry.starts
-    text = entry.text[starts.chars.item(first) : starts.chars.item(after)].strip()
+def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]) -> TextPart:
+    """Cut out a range of passages, with its tokens that have the stems at `positions`."""
+    starts = indexed_text.starts
+    text = indexed_text.text[starts.chars.item(first) : starts.chars.item(after)].strip()
     tokens, sizes = (
         text.split(),
-        entry.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)],
+        indexed_text.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)],
     )
     if len(tokens) != len(sizes):
-        return Part(text, entry.item)
+        return TextPart(text, indexed_text.item)
     bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))
-    within = places[bisect_left(places, bounds[0]) : bisect_left(places, bounds[-1])]
-    if not within:
+    inner_positions = positions[bisect_left(positions, bounds[0]) : bisect_left(positions, bounds[-1])]
+    if not inner_positions:
         # Only a language without stop words and stemming can mark this phrase.
-        return Part(text, replace(entry.item, lang=""))
-    return Part(text, entry.item, {tokens[bisect_right(bounds, place) - 1] for place in within})
+        return TextPart(text, replace(indexed_text.item, lang=""))
+    return TextPart(
+        text, indexed_text.item, {tokens[bisect_right(bounds, position) - 1] for position in inner_positions}
+    )
 
 
-def located(db: sqlite3.Connection, held: StoredRecord, passage: Passage, text: str, item: Item) -> Passage:
+def add_section_name(
+    db: sqlite3.Connection, stored: StoredRecord, passage: Passage, text: str, item: Item
+) -> Passage:
     """Name the section of a passage that was cut out of the text `without_heading`."""
-    passages = passages_of(db, held, with_words=False)
-    if passages is None or not is_indexed_as(text, starts := passages.unpack()):
+    passages = passages_of(db, stored, with_words=False)
+    if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage
     after = starts.chars.searchsorted(starts.chars.item(0) + passage.start, "right")
     return with_section(passage, text, item, starts, int(after) - 1)

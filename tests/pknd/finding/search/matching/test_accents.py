@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.normal import without_accents
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.ingest import ingest
@@ -42,12 +42,12 @@ def publish(db, author, text, lang):
 
 
 def searching(db):
-    matcher = Matchers().within(db, Catalogue().subset(db, lambda _: True), no_text)
+    matcher = MatcherFactory().for_subset(db, Catalogue().subset(db, lambda _: True), no_text)
 
     def found(words):
         wanted = Filter(now=NOW)
-        parsed_query = matcher.interpret(words, wanted, 100, as_typed=True)
-        return {hit.held.record.id for hit in matcher.match(parsed_query, wanted, 100).hits}
+        parsed_query = matcher.parse_query(words, wanted, 100, as_typed=True)
+        return {hit.stored.record.id for hit in matcher.match(parsed_query, wanted, 100).hits}
 
     return found
 

@@ -11,9 +11,9 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.search.comments import MAX_ITEMS_FROM_COMMENTS
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.comments import with_commented
-from pknd.finding.search.matching.local import local_query, statistics_of
-from pknd.finding.search.matching.reading import put_comments, unread_comments
+from pknd.finding.search.matching.background_indexing import analyse_pending_comments, index_comments
+from pknd.finding.search.matching.comments import merge_comment_matches
+from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
 from pknd.storage.store.records.ingest import Status, ingest
@@ -38,8 +38,8 @@ def stored(db: sqlite3.Connection, record: Record) -> Record:
 
 
 def read(db: sqlite3.Connection) -> None:
-    while comments := unread_comments(db):
-        put_comments(db, comments)
+    while comments := analyse_pending_comments(db):
+        index_comments(db, comments)
 
 
 def comment(db: sqlite3.Connection, person: Person, item: Record, text: str, **fields: int) -> Record:
@@ -53,13 +53,15 @@ def found(db: sqlite3.Connection, asked: str, near: Mapping[Person, int]) -> dic
     distances = {ME.author: 0, **{person.author: far for person, far in near.items()}}
     weights = {person.author: 0.5 ** (far - 1) for person, far in near.items()}
     wanted = Filter(now=NOW)
-    hits = local_query(
+    hits = search_index(
         db, query, statistics, wanted, limit=10, text_of=lambda *_: None, distances=distances, weights=weights
     )
     introducers = {person.author: person.author for person in near}
     view = PeopleView(ME.author, {}, {}, distances, {}, {}, weights, introducers=introducers)
-    every, _ = with_commented(db, hits, query, statistics, wanted, view, index=index, text_of=lambda *_: None)
-    scores = {hit.held.record.id: hit.rank.score for hit in every}
+    every, _ = merge_comment_matches(
+        db, hits, query, statistics, wanted, view, index=index, text_of=lambda *_: None
+    )
+    scores = {hit.stored.record.id: hit.rank.score for hit in every}
     return dict(sorted(scores.items(), key=lambda one: -one[1]))
 
 
@@ -123,7 +125,7 @@ def test_an_older_home_has_its_comments_read_once(
     repeat_migration(db, 10)
     read(db)
     assert list(found(db, "turbulence", near)) == [question.id]
-    assert unread_comments(db) == []
+    assert analyse_pending_comments(db) == []
 
 
 def test_an_edited_comment_is_found_by_its_new_words(

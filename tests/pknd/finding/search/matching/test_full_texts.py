@@ -12,8 +12,8 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.full_texts import MAX_RESCORED_HITS, MAX_TEXT_BYTES, scored_by_texts
-from pknd.finding.search.matching.local import local_query, statistics_of
+from pknd.finding.search.matching.full_texts import MAX_RESCORED_HITS, MAX_TEXT_BYTES, rescore_by_full_texts
+from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
 from tests.support.people import NOW, Person
@@ -38,7 +38,7 @@ def scores(
     """By summaries, and then by texts."""
     query = parse_query(asked, {"en"})
     statistics = statistics_of(db, query)
-    hits = local_query(
+    hits = search_index(
         db,
         query,
         statistics,
@@ -47,7 +47,7 @@ def scores(
         text_of=lambda _db, _held: None,
         distances={},
     )
-    after = scored_by_texts(
+    after = rescore_by_full_texts(
         db,
         hits,
         query,
@@ -57,8 +57,8 @@ def scores(
     )
     assert all(hit.rank.text == hit.text_score for hit in after)
     return (
-        {hit.held.record.id: hit.rank.score for hit in hits},
-        {hit.held.record.id: hit.rank.score for hit in after},
+        {hit.stored.record.id: hit.rank.score for hit in hits},
+        {hit.stored.record.id: hit.rank.score for hit in after},
     )
 
 

@@ -16,9 +16,9 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.local import LocalHit, local_query, statistics_of, told_statistics
+from pknd.finding.search.matching.local import LocalHit, search_index, statistics_for_peers, statistics_of
 from pknd.finding.search.matching.texts import PartialText
-from pknd.finding.search.presenting.item_passages import passage_of
+from pknd.finding.search.presenting.item_passages import select_passage
 from pknd.storage.store.index.index import IndexReader, collection, languages
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
@@ -54,7 +54,7 @@ def find(
     held: Mapping[Cid, str] | None = None,
 ) -> list[LocalHit]:
     query = parse_query(asked, languages(db) | {"en"})
-    return local_query(
+    return search_index(
         db,
         query,
         statistics_of(db, query),
@@ -66,7 +66,7 @@ def find(
 
 
 def titles(hits: list[LocalHit]) -> list[str]:
-    return [hit.held.record.body.title for hit in hits if isinstance(hit.held.record.body, Item)]
+    return [hit.stored.record.body.title for hit in hits if isinstance(hit.stored.record.body, Item)]
 
 
 def test_words_are_found_in_all_their_forms_and_exclusions_are_kept(
@@ -132,7 +132,7 @@ def test_a_flood_of_stuffed_items_by_a_stranger_does_not_push_near_people_out(
         ingest(db, anna.note(f"Some lift of a wing seen from afar on a {number}th day"), now=NOW)
     db.execute("COMMIT")
     hits = find(db, "wing lift", near={anna: 1}, limit=5)
-    assert {hit.held.record.author for hit in hits} == {anna.author}
+    assert {hit.stored.record.author for hit in hits} == {anna.author}
     assert [hit.rank.score for hit in hits] == sorted((hit.rank.score for hit in hits), reverse=True)
     assert len(find(db, "wing lift", near={anna: 1}, limit=50)) == 50
 
@@ -147,10 +147,10 @@ def test_a_phrase_is_confirmed_by_the_text_and_flagged_where_there_is_none(
     for record in (has, lacks, unknown, words_missing):
         ingest(db, record, now=NOW)
     held = {has.id: "the boundary layer is thin", lacks.id: "the boundary of a layer"}
-    found = {hit.held.record.id: hit.confirmed for hit in find(db, '"boundary layer"', held=held)}
+    found = {hit.stored.record.id: hit.confirmed for hit in find(db, '"boundary layer"', held=held)}
     assert found == {has.id: True, unknown.id: False}
     excluding = find(db, 'layer -"boundary layer"', held=held)
-    assert {hit.held.record.id for hit in excluding} == {lacks.id, unknown.id, words_missing.id}
+    assert {hit.stored.record.id for hit in excluding} == {lacks.id, unknown.id, words_missing.id}
 
 
 def test_of_a_text_that_was_cut_a_phrase_beyond_the_cut_is_not_denied(
@@ -171,7 +171,7 @@ def test_a_phrase_with_a_stop_word_is_found_among_items_in_several_languages(
         ingest(db, record, now=NOW)
     held = {english.id: "the flow of heat in metal"}
     (hit,) = find(db, '"flow of heat"', held=held)
-    assert (hit.held.record.id, hit.confirmed) == (english.id, True)
+    assert (hit.stored.record.id, hit.confirmed) == (english.id, True)
 
 
 def test_the_passage_comes_from_the_text_where_it_is_held_and_else_from_the_excerpt(
@@ -181,11 +181,11 @@ def test_the_passage_comes_from_the_text_where_it_is_held_and_else_from_the_exce
     ingest(db, record, now=NOW)
     (hit,) = find(db, "wing")
     query = parse_query("wing", {"en"})
-    asked = db, hit.held, query, statistics_of(db, query)
-    passage = passage_of(*asked, texts({}))
+    asked = db, hit.stored, query, statistics_of(db, query)
+    passage = select_passage(*asked, texts({}))
     assert passage is not None
     assert passage.text == "An excerpt on wings."
-    passage = passage_of(*asked, texts({record.id: "The text says that a wing lifts."}))
+    passage = select_passage(*asked, texts({record.id: "The text says that a wing lifts."}))
     assert passage is not None
     assert [passage.text[start:end] for start, end in passage.marks] == ["wing"]
 
@@ -204,7 +204,7 @@ def test_a_peers_figures_come_from_public_summaries_alone_and_are_rounded(
     epoch = EpochKey(bytes(32))
     secret = anna.record("note", Item("Secret wing", lang="en"), audience="trusted")
     ingest(db, anna.sealed(secret, epoch), inner=secret, now=NOW)
-    statistics = told_statistics(db, parse_query("wing secret", {"en"}))
+    statistics = statistics_for_peers(db, parse_query("wing secret", {"en"}))
     assert statistics.frequencies == (32, 0)
     assert (statistics.documents, collection(db, public_only=False).documents) == (32, 36)
     assert "Secret wing" in titles(find(db, "secret"))
@@ -234,14 +234,14 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
 
     def both(withheld: dict[int, Cid]) -> tuple[list[LocalHit], list[str]]:
         asked = db, query, statistics, Filter(now=NOW)
-        own = local_query(*asked, limit=10, text_of=texts({}), distances={}, withheld=withheld)
+        own = search_index(*asked, limit=10, text_of=texts({}), distances={}, withheld=withheld)
         return own, titles(answered(db, "wings", withheld=withheld))
 
     before, answer = both({})
     assert titles(before) == answer == ["Wing", "Wing of a swift in flight"]
     after, answer = both({vain: lie.id})
     assert answer == titles(after)
-    factors = {hit.held.rowid: hit.rank.explained()["claim"] for hit in after}
+    factors = {hit.stored.rowid: hit.rank.explained()["claim"] for hit in after}
     assert factors[vain] == 0.5 and set(factors.values()) == {0.5, 1.0}
     # Of two the better is answered, as if the other had half its score.
     [one] = answered(db, "wings", limit=1, withheld={vain: lie.id})

@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Rating, Record
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.local import LocalHit, local_query, statistics_of
+from pknd.finding.search.matching.local import LocalHit, search_index, statistics_of
 from pknd.finding.search.matching.ratings import Ratings
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter, decoded, get
@@ -44,7 +44,7 @@ def found(
 ) -> list[LocalHit]:
     query = parse_query("wing", {"en"})
     given = {person: 1.0 for person, far in near.items() if far == 1} if weights is None else weights
-    return local_query(
+    return search_index(
         db,
         query,
         statistics_of(db, query),
@@ -86,9 +86,9 @@ def test_the_better_rated_of_two_comes_first(
     ingest(db, other, now=NOW)
     near = {anna: 1, bruno: 1}
     rate(db, bruno, other, 4)
-    assert [hit.held.record.id for hit in found(db, near)] == [other.id, item.id]
+    assert [hit.stored.record.id for hit in found(db, near)] == [other.id, item.id]
     rate(db, bruno, item, 5)
-    assert [hit.held.record.id for hit in found(db, near)] == [item.id, other.id]
+    assert [hit.stored.record.id for hit in found(db, near)] == [item.id, other.id]
 
 
 def test_the_newest_of_each_person_counts_whatever_came_last(
@@ -142,7 +142,7 @@ def test_what_strangers_pile_up_has_no_query_read_all_that_people_near_published
         """What SQLite does for the ratings of an item."""
         ratings = Ratings(db, {}, {anna.author: 1.0, bruno.author: 1.0}, NOW)
         with counted(db) as steps:
-            assert ratings.of(item) == [(1.0, 5)]
+            assert ratings.for_record(item) == [(1.0, 5)]
         return len(steps)
 
     db.execute("BEGIN")
@@ -197,9 +197,9 @@ def test_beyond_what_others_can_reach_only_what_was_rated_is_looked_at(
     assert hits == before and read <= unrated + 1
     rate(db, bruno, notes[45], 5)
     hits, read = looked_at()
-    assert [hit.held.record.id for hit in hits] == [
+    assert [hit.stored.record.id for hit in hits] == [
         notes[45].id,
-        *(hit.held.record.id for hit in before[:-1]),
+        *(hit.stored.record.id for hit in before[:-1]),
     ]
     assert read <= unrated + 2
 
@@ -252,8 +252,8 @@ def test_what_strangers_say_of_rated_items_is_not_read_to_find_these(
         docs = [get_id(db, note.id) for note in wings[:64]]
         ratings = Ratings(db, {}, {anna.author: 1.0, bruno.author: 1.0}, NOW)
         with counted(db) as steps:
-            ratings.look_at(docs)
-            assert [doc for doc in docs if ratings.may_have(doc)] == [docs[3]]
+            ratings.set_batch(docs)
+            assert [doc for doc in docs if ratings.may_be_rated(doc)] == [docs[3]]
         return len(steps)
 
     def get_id(db: sqlite3.Connection, cid: Cid) -> int:

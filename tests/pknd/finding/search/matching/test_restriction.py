@@ -12,8 +12,8 @@ from bench.payloads import text_payload
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import text_stems
-from pknd.finding.search.matching.matcher import Matchers
-from pknd.finding.search.peers.responder import answer_with
+from pknd.finding.search.matching.matcher import MatcherFactory
+from pknd.finding.search.peers.responder import answer_query
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index import restricted, vocabulary
 from pknd.storage.store.index.catalogue import Catalogue
@@ -74,9 +74,9 @@ def answers(path, written):
                 vocabulary.count_some(db)
                 catalogue.subset(db, is_open)
         text_of = texts({record.id: text for record, text in written})
-        matcher = Matchers().within(db, catalogue.subset(db, is_open), text_of)
+        matcher = MatcherFactory().for_subset(db, catalogue.subset(db, is_open), text_of)
         asks = (m.Ask(bytes(16), words, (), (), (), 0, 1, 2, 0, 65536, 0, 1000) for words in QUERIES)
-        return {ask.text: answer_with(matcher, ask, NOW)[0] for ask in asks}
+        return {ask.text: answer_query(matcher, ask, NOW)[0] for ask in asks}
 
 
 @pytest.mark.slow

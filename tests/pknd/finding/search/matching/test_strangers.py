@@ -8,7 +8,7 @@ import pytest
 
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.local import statistics_of
-from pknd.finding.search.matching.strangers import MIN_NEAR_ITEMS, Strangers
+from pknd.finding.search.matching.strangers import MIN_NEAR_ITEMS, ExclusionCache
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import ingest
@@ -25,11 +25,11 @@ def test_how_many_have_a_word_is_counted_once_until_something_changes(
     for number in range(MIN_NEAR_ITEMS):
         ingest(db, anna.note("Drag", time=NOW + number), now=NOW)
         ingest(db, bruno.note("Drag and lift", time=NOW + number), now=NOW)
-    strangers, near, query = Strangers(), frozenset({anna.author}), parse_query("drag lift", {"en"})
+    strangers, near, query = ExclusionCache(), frozenset({anna.author}), parse_query("drag lift", {"en"})
 
     def counted() -> tuple[tuple[int, ...], int]:
         index = IndexReader(db)
-        figures = statistics_of(db, query, index, strangers.left_out(db, near))
+        figures = statistics_of(db, query, index, strangers.find_excluded(db, near))
         return figures.frequencies, index.read
 
     assert counted() == ((MIN_NEAR_ITEMS, 0), 3 * MIN_NEAR_ITEMS)
@@ -45,11 +45,11 @@ def test_an_edit_of_the_same_length_counts(db: sqlite3.Connection, anna: Person,
     other = bruno.note("Lift", time=NOW)
     for note in (*notes, other):
         ingest(db, note, now=NOW)
-    strangers, near = Strangers(), frozenset({anna.author})
+    strangers, near = ExclusionCache(), frozenset({anna.author})
 
     def counted(words: str) -> tuple[int, ...]:
         query = parse_query(words, {"en"})
-        return statistics_of(db, query, left_out=strangers.left_out(db, near)).frequencies
+        return statistics_of(db, query, excluded=strangers.find_excluded(db, near)).frequencies
 
     assert counted("drag lift") == (MIN_NEAR_ITEMS, 0)
     first = notes[0]
@@ -69,10 +69,14 @@ def test_what_is_withheld_has_no_part_in_figures(db: sqlite3.Connection, anna: P
     lies = frozenset(
         ingest(db, bruno.note("Drag of a wing", time=NOW + number), now=NOW).rowid for number in range(9)
     )
-    strangers, near, query = Strangers(), frozenset({anna.author, bruno.author}), parse_query("drag", {"en"})
+    strangers, near, query = (
+        ExclusionCache(),
+        frozenset({anna.author, bruno.author}),
+        parse_query("drag", {"en"}),
+    )
 
     def counted(withheld: frozenset[int]) -> tuple[int, float, tuple[int, ...]]:
-        figures = statistics_of(db, query, left_out=strangers.left_out(db, near, withheld))
+        figures = statistics_of(db, query, excluded=strangers.find_excluded(db, near, withheld))
         return figures.documents, figures.mean_length, figures.frequencies
 
     assert counted(frozenset())[::2] == (MIN_NEAR_ITEMS + 9, (MIN_NEAR_ITEMS + 9,))

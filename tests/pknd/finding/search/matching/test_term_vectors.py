@@ -13,11 +13,11 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.term_vector import term_vector
 from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
-from pknd.finding.search.matching.full_texts import scored_by_texts
-from pknd.finding.search.matching.local import local_query, statistics_of
-from pknd.finding.search.matching.texts import TextOf
-from pknd.finding.search.matching.unread_documents import PendingDocument, apply, changes_of
-from pknd.finding.search.presenting.item_passages import passage_of
+from pknd.finding.search.matching.full_texts import rescore_by_full_texts
+from pknd.finding.search.matching.local import search_index, statistics_of
+from pknd.finding.search.matching.texts import TextLoader
+from pknd.finding.search.matching.unread_documents import PendingDocument, apply_changes, compute_changes
+from pknd.finding.search.presenting.item_passages import select_passage
 from pknd.formats.capture.syntax.marks import seen_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
@@ -67,7 +67,7 @@ def test_a_text_whose_tokens_are_not_those_of_its_vector_has_a_passage(
     held = get_row(db, ingest(db, record, now=NOW).rowid)
     assert held is not None and isinstance(record.body, Item)
     add_document(db, held.rowid, record, public=True, text=text_stems(record.body, text.lstrip("\ufeff")))
-    passage = passage_of(db, held, query, statistics_of(db, query), texts({record.id: text}))
+    passage = select_passage(db, held, query, statistics_of(db, query), texts({record.id: text}))
     assert passage is not None
     assert [passage.text[start:end] for start, end in passage.marks] == ["puffin"]
 
@@ -87,19 +87,19 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         held[record.id] = text
         unread.append(PendingDocument(rowid, record, True, True, True, False, text))
 
-    def answer(words: str, for_scores: TextOf) -> list[object]:
+    def answer(words: str, for_scores: TextLoader) -> list[object]:
         query = parse_query(words, {"en"})
         asked = query, statistics_of(db, query)
-        hits = local_query(db, *asked, Filter(now=NOW), limit=12, text_of=for_scores, distances={})
+        hits = search_index(db, *asked, Filter(now=NOW), limit=12, text_of=for_scores, distances={})
         assert hits
         return [
-            (hit, passage_of(db, hit.held, *asked, texts(held)) is None)
-            for hit in scored_by_texts(db, hits, *asked, text_of=for_scores)
+            (hit, select_passage(db, hit.stored, *asked, texts(held)) is None)
+            for hit in rescore_by_full_texts(db, hits, *asked, text_of=for_scores)
         ]
 
     # As the migration leaves them.
     db.execute("DELETE FROM term_vector")
     db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM whole_document")
     before = {words: answer(words, texts(held)) for words in ("frost", "walk wifi", "茶 note", "C#")}
-    apply(db, changes_of(unread))
+    apply_changes(db, compute_changes(unread))
     assert {words: answer(words, texts({})) for words in before} == before

@@ -7,7 +7,7 @@ import sqlite3
 import pytest
 
 from pknd.finding.search.matching import texts
-from pknd.finding.search.matching.texts import once_read
+from pknd.finding.search.matching.texts import cached_text_loader
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import StoredRecord, get_row
 from tests.support.people import NOW, Person
@@ -16,7 +16,7 @@ from tests.support.people import NOW, Person
 def test_a_text_is_read_once_for_each_query_as_far_as_there_is_room(
     db: sqlite3.Connection, anna: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(texts, "REMEMBERED_CHARS", 10)
+    monkeypatch.setattr(texts, "MAX_CACHED_CHARS", 10)
     anna.join(db)
     rows = [ingest(db, anna.note(title), now=NOW).rowid for title in ("One", "Two", "Three")]
     held = [one for row in rows if (one := get_row(db, row)) is not None]
@@ -27,7 +27,7 @@ def test_a_text_is_read_once_for_each_query_as_far_as_there_is_room(
         read.append(one)
         return here.get(one.record.id)
 
-    text_of = once_read(from_disk)
+    text_of = cached_text_loader(from_disk)
     for _ in range(3):
         assert [text_of(db, one) for one in held] == ["12345678", "too long", None]
     assert [read.count(one) for one in held] == [1, 3, 3]

@@ -9,7 +9,12 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.search.documents import text_stems
-from pknd.finding.search.matching.unread_documents import PendingDocument, apply, changes_of, unread
+from pknd.finding.search.matching.unread_documents import (
+    PendingDocument,
+    apply_changes,
+    compute_changes,
+    load_pending_documents,
+)
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
@@ -61,13 +66,13 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     ]
     for rowid, *_ in documents:
         set_complete(db, rowid)
-    changes = changes_of(
+    changes = compute_changes(
         [PendingDocument(rowid, record, True, False, True, False, text) for rowid, record, text in documents]
     )
-    apply(db, changes)
+    apply_changes(db, changes)
     assert db.execute("SELECT count(*) FROM unread_document").fetchone() == (0,)
     # What a reader sees of a page is shorter than its source.
-    assert [change.anew for change in changes] == [False] * (len(changes) - 1) + [True]
+    assert [change.is_rewrite for change in changes] == [False] * (len(changes) - 1) + [True]
     found = held(db), db.execute("SELECT * FROM term_vector").fetchall()
     add_documents(db, expected_of)
     assert (held(db), db.execute("SELECT * FROM term_vector").fetchall()) == found
@@ -79,19 +84,19 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     rowid = ingest(db, record, now=NOW).rowid
     before = held(db)
     set_complete(db, rowid)
-    apply(db, changes_of([PendingDocument(rowid, record, True, False, True, False, PAGE)]))
+    apply_changes(db, compute_changes([PendingDocument(rowid, record, True, False, True, False, PAGE)]))
     read = held(db)
     assert read != before
     # Its blocks made room for others: it is found by its summary again.
     drop_payload(db, rowid)
-    apply(db, changes_of([PendingDocument(rowid, record, True, True, False, False, None)]))
+    apply_changes(db, compute_changes([PendingDocument(rowid, record, True, True, False, False, None)]))
     assert held(db) == before
     assert db.execute("SELECT * FROM term_vector").fetchall() == []
     set_complete(db, rowid)
-    [late] = changes_of([PendingDocument(rowid, record, True, False, True, False, PAGE)])
+    [late] = compute_changes([PendingDocument(rowid, record, True, False, True, False, PAGE)])
     remove_records(db, [rowid])
     # It was read before it was taken back, and comes to be written after that.
-    apply(db, [late])
+    apply_changes(db, [late])
     tidy_now(db)
     assert held(db) == set()
     assert db.execute("SELECT count(*) FROM whole_document").fetchone() == (0,)
@@ -107,8 +112,8 @@ def test_texts_do_not_wait_for_pdfs(db: sqlite3.Connection, anna: Person, tmp_pa
         return rowid
 
     def read() -> list[int]:
-        found = unread(db, BlockFiles(tmp_path), pdfs)
-        apply(db, changes_of(found))
+        found = load_pending_documents(db, BlockFiles(tmp_path), pdfs)
+        apply_changes(db, compute_changes(found))
         return [one.doc for one in found]
 
     pdfs: set[int] = set()

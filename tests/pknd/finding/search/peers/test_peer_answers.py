@@ -16,7 +16,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, length_code, length_of_code
 from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.peers.peer_answers import PeerAnswers
+from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.presenting.results import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
@@ -47,12 +47,12 @@ def answers() -> list[PeerHit]:
 async def test_while_many_answers_are_scored_others_are_served(env: Environment) -> None:
     view = PeopleView(AuthorId(env.keys.author), {}, {}, {}, {}, {}, {})
     config = ConfigFile(env.home / "config.toml", {})
-    incoming = PeerAnswers(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
+    incoming = PeerHitMerger(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
     query = parse_query("boundary layer", {"en"})
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
     state = QueryState(query, figures, None, Filter(now=NOW), ParsedQuery(query))
     found = answers()
-    scoring = asyncio.create_task(incoming.scored(state, found, found[0].record.author))
+    scoring = asyncio.create_task(incoming.merge_hits(state, found, found[0].record.author))
     began = turn = time.perf_counter()
     longest = 0.0
     while not scoring.done():

@@ -85,7 +85,7 @@ async def test_two_parts_are_read_and_of_each_what_was_asked_for(
     finally:
         await asker.network.stop()
         await talker.party.network.stop()
-    assert [(len(part.hits), part.more) for part in read] == [(each, True), (each, False)]
+    assert [(len(part.hits), part.has_more) for part in read] == [(each, True), (each, False)]
     assert talker.fetched == [each, each] * bool(each)
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from pkn_protocol.control.query import QueryRequest
 from pknd.finding.search.peers.responder import Responder
-from pknd.finding.search.second_try import final_result
+from pknd.finding.search.unquoted_retry import final_result
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, write
 from tests.support.settling import settle

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.presenting.plain_passages import Part, plain_passages
+from pknd.finding.search.presenting.plain_passages import TextPart, plain_passages
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 
@@ -18,7 +18,7 @@ SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 def passage(text: str, asked: str, media_type: str = "text/markdown") -> Passage | None:
     query = parse_query(asked, {"en"})
     item = Item("Note", lang="en", payload=Payload(media_type, len(text), SOME_CID, None))
-    return plain_passages([Part(text, item)], query, [1.0] * len(query.terms))[0]
+    return plain_passages([TextPart(text, item)], query, [1.0] * len(query.terms))[0]
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ def findings(text: str, people: list[Person], confirmed: set[int]) -> QueryState
     for place, person in enumerate(people):
         held = StoredRecord(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
         rank = Rank(9.0 - place, 1.0, 1.0, 1.0)
-        found.enter(held, rank, None, confirmed=place in confirmed)
+        found.add_hit(held, rank, None, confirmed=place in confirmed)
     return found
 
 
@@ -56,8 +56,8 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
 
     found.text_of = text_of
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
-    shown = Presenter(request, found, view, Holders("", {}), {}).shown(
-        db, found.groups(view, request), final=True
+    shown = Presenter(request, found, view, Holders("", {}), {}).build_results(
+        db, found.update_groups(view, request), final=True
     )
     assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
     assert read == [anna.author, bruno.author]

@@ -14,7 +14,7 @@ from pkn_protocol.text.asked import plain_words
 from pknd.base.services import QueryUpdate
 
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
-_Ask: TypeAlias = Callable[[QueryRequest], Updates]
+_RunQuery: TypeAlias = Callable[[QueryRequest], Updates]
 _MIN_OTHER_WORDS = 2
 """Minimum number of words outside the quotes, stop words included, for a query to count as a question. With
 fewer, the user wants exactly the phrase."""
@@ -26,26 +26,26 @@ async def final_result(updates: Updates) -> QueryResult:
         return [update async for update in updates][-1].result
 
 
-async def with_second_try(request: QueryRequest, ask: _Ask) -> Updates:
-    async with aclosing(ask(request)) as updates:
+async def query_with_retry(request: QueryRequest, run_query: _RunQuery) -> Updates:
+    async with aclosing(run_query(request)) as updates:
         async for update in updates:
             if update.final and not request.as_typed:
-                yield replace(update, result=await _tried_again(request, update.result, ask))
+                yield replace(update, result=await _retry_if_empty(request, update.result, run_query))
             else:
                 yield update
 
 
-async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
+async def _retry_if_empty(request: QueryRequest, first: QueryResult, run_query: _RunQuery) -> QueryResult:
     if first.hits or '"' not in with_straight_quotes(request.query):
         return first
     request = replace(request, timeout_ms=max(1, round(request.timeout_ms - first.elapsed_ms)))
-    second = await _without_phrases(request, first, ask)
+    second = await _retry_unquoted(request, first, run_query)
     if second.hits is first.hits:
         return second
     return replace(second, query=first.query, elapsed_ms=first.elapsed_ms + second.elapsed_ms)
 
 
-async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
+async def _retry_unquoted(request: QueryRequest, first: QueryResult, run_query: _RunQuery) -> QueryResult:
     """Retry a search without its quotes, because the `first` result has no hits.
 
     If the query is little more than the phrase, return only a hint that dropping the quotes finds something.
@@ -53,11 +53,11 @@ async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask)
     words = split_filters(request.query)[0]
     if not (phrases := parse_query(words, ()).phrases):
         return first
-    other_words = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
-    is_question, unquoted = other_words >= _MIN_OTHER_WORDS, without_phrases(request.query)
+    other_word_count = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
+    is_question, unquoted = other_word_count >= _MIN_OTHER_WORDS, without_phrases(request.query)
     if not is_question:
         request = replace(request, scope=Scope.LOCAL, limit=1)
-    second = await final_result(ask(replace(request, query=unquoted)))
+    second = await final_result(run_query(replace(request, query=unquoted)))
     first = replace(first, asked=tuple(sorted({*first.asked, *second.asked})))
     if not second.hits:
         return first

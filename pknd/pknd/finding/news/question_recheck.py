@@ -7,8 +7,8 @@ from collections.abc import Callable
 from functools import partial
 
 from pkn_protocol.search.rank import DAY_MS
-from pknd.finding.news.gatherer import Gatherer
-from pknd.finding.search.meaning.service import Meaning
+from pknd.finding.news.collector import NewsCollector
+from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -16,50 +16,50 @@ from pknd.storage.store.index.embeddings import last_written
 from pknd.storage.store.news.embedded_questions import embedded_questions, make_question_news
 from pknd.storage.store.records.lookup import StoredRecord
 
-_RECENT_MS = 7 * DAY_MS
+_MAX_QUESTION_AGE_MS = 7 * DAY_MS
 _MAX_QUESTIONS = 100
-_GATHERER_SECONDS = 30.0
+_CATCH_UP_TIMEOUT_SECONDS = 30.0
 
 
-class SecondLook:
+class QuestionRechecker:
     """The gatherer judges a question as it arrives, and so mostly by its words alone."""
 
     def __init__(
         self,
         env: Environment,
         people: CurrentView,
-        meaning: Meaning,
-        gatherer: Gatherer,
+        meaning: MeaningSearch,
+        collector: NewsCollector,
         may_know: Callable[[sqlite3.Connection, StoredRecord], bool],
     ) -> None:
         self._env = env
         self._people = people
         self._meaning = meaning
-        self._gatherer = gatherer
+        self._collector = collector
         self._may_know = may_know
-        self._embedded = env.store.changes.wakeup(Topic.EMBEDDED)
-        self._checked = 0
+        self._embedding_wakeup = env.store.changes.wakeup(Topic.EMBEDDED)
+        self._last_checked = 0
         """The vectors up to this number are checked."""
 
     async def run(self) -> None:
         while True:
-            await self._embedded.wait()
+            await self._embedding_wakeup.wait()
             if self._meaning.helps_suggestions:
-                await self._look()
+                await self._recheck_questions()
 
-    async def _look(self) -> None:
+    async def _recheck_questions(self) -> None:
         store = self._env.store
-        upto, questions = await store.read(self._unchecked)
+        last_vector, questions = await store.read(self._find_unchecked)
         if questions:
-            await self._gatherer.caught_up(seconds=_GATHERER_SECONDS)
+            await self._collector.wait_until_caught_up(seconds=_CATCH_UP_TIMEOUT_SECONDS)
         for question in questions:
             if await store.read(partial(self._is_news, question=question)):
                 await store.write(partial(make_question_news, question=question.record.id))
-        self._checked = upto
+        self._last_checked = last_vector
 
-    def _unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
-        since = self._env.now() - _RECENT_MS
-        return last_written(db), embedded_questions(db, self._checked, since=since, limit=_MAX_QUESTIONS)
+    def _find_unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
+        since = self._env.now() - _MAX_QUESTION_AGE_MS
+        return last_written(db), embedded_questions(db, self._last_checked, since=since, limit=_MAX_QUESTIONS)
 
     def _is_news(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         view = self._people.view

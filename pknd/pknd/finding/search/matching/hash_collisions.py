@@ -13,13 +13,19 @@ from pkn_protocol.text.forms import umlauts
 from pkn_protocol.text.inflection import spelt_stems
 from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.whole import tokens_with, written_forms
-from pknd.finding.search.matching.exact_places import (
+from pknd.finding.search.matching.exact_matches import (
     ExactPattern,
     is_in_passages,
-    is_indexed_as,
-    paragraphs_of,
+    is_indexed_text,
+    split_paragraphs,
 )
-from pknd.finding.search.matching.texts import PartialText, ScannedPages, TextOf, indexed_item, whole_text
+from pknd.finding.search.matching.texts import (
+    PartialText,
+    ScannedPages,
+    TextLoader,
+    indexed_item,
+    load_full_text,
+)
 from pknd.storage.store.index.term_vectors import vector_and_passages
 from pknd.storage.store.index.vocabulary import has_letters
 from pknd.storage.store.records.lookup import StoredRecord
@@ -30,7 +36,7 @@ _MAX_FALSE_MATCHES = 200
 """Texts that one query reads in vain. Further matches must have a word in their word lists."""
 
 
-class Reasons:
+class CollisionCheck:
     """The check for one query. Most matches pass by their word lists, and their texts are not read."""
 
     def __init__(self, query: Query) -> None:
@@ -38,53 +44,56 @@ class Reasons:
         self._words = {term.word for term in query.telling or query.terms}
         self._roots: dict[str, set[str]] = {}
         self._stems: dict[str, set[str]] = {}
-        self._refuted = 0
+        self._false_matches = 0
 
-    def admit(self, db: sqlite3.Connection, held: StoredRecord, text_of: TextOf) -> bool:
+    def is_real_match(self, db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> bool:
         """Tell whether an item has a reason to match. One whose text is missing may have."""
         # Related items are found by stems alone.
         if "" in self._words:
             return True
-        item = indexed_item(db, held)
-        roots = self._roots_in(analysed_as(item))
+        item = indexed_item(db, stored)
+        roots = self._word_roots(analysed_as(item))
         title = item.title.lower()
-        if any(root in title for root in roots) or has_letters(db, held.rowid, roots):
+        if any(root in title for root in roots) or has_letters(db, stored.rowid, roots):
             return True
-        if self._refuted >= _MAX_FALSE_MATCHES:
+        if self._false_matches >= _MAX_FALSE_MATCHES:
             return False
-        text = text_of(db, held)
+        text = text_of(db, stored)
         if text is None and (
-            has_page(held.record) or (item.payload and item.payload.size and counted_sketch(item))
+            has_page(stored.record) or (item.payload and item.payload.size and counted_sketch(item))
         ):
             return True
         if isinstance(text, ScannedPages) or (text and any(root in text for root in roots)):
             return True
-        is_found = self._is_in_item(db, held, whole_text(db, text or ""))
-        self._refuted += not is_found
+        is_found = self._item_has_word(db, stored, load_full_text(db, text or ""))
+        self._false_matches += not is_found
         return is_found
 
-    def _is_in_item(self, db: sqlite3.Connection, held: StoredRecord, text: str) -> bool:
-        item = indexed_item(db, held)
+    def _item_has_word(self, db: sqlite3.Connection, stored: StoredRecord, text: str) -> bool:
+        item = indexed_item(db, stored)
         lang, passages = analysed_as(item), None
-        if stored := vector_and_passages(db, held):
-            vector, index = stored
-            if is_indexed_as(text, starts := index.unpack()):
-                places = vector.find(self._query.stems, starts.stems.item(0), starts.stems.item(-1))[0]
-                ends = set(starts.stems.searchsorted(places, "right").tolist())
+        if index_data := vector_and_passages(db, stored):
+            vector, index = index_data
+            if is_indexed_text(text, starts := index.unpack()):
+                positions = vector.find(self._query.stems, starts.stems.item(0), starts.stems.item(-1))[0]
+                ends = set(starts.stems.searchsorted(positions, "right").tolist())
                 passages = [text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends]
         elif isinstance(text, PartialText):
             return True
-        passages = paragraphs_of(text) if passages is None else passages
+        passages = split_paragraphs(text) if passages is None else passages
         names = " ".join((item.title, *item.tags, item.name or "", item.url or ""))
-        pattern = ExactPattern((), b"", partial(self.are_in, lang=lang))
+        pattern = ExactPattern((), b"", partial(self.text_has_word, lang=lang))
         return any(is_in_passages(pattern, item, [passage]) for passage in (names, *passages))
 
-    def are_in(self, text: str, lang: str) -> bool:
+    def text_has_word(self, text: str, lang: str) -> bool:
         """Tell whether a text has a word of the query, or another form of one."""
         if lang not in self._stems:
             langs = {lang, *STEMMERS}
             self._stems[lang] = {
-                stem for word in self._forms for one in langs for stem in spelt_stems(word, one)
+                stem
+                for word in self._word_forms
+                for stem_lang in langs
+                for stem in spelt_stems(word, stem_lang)
             }
         return any(
             not self._stems[lang].isdisjoint(spelt_stems(word, lang))
@@ -93,21 +102,21 @@ class Reasons:
         )
 
     @cached_property
-    def _forms(self) -> set[str]:
+    def _word_forms(self) -> set[str]:
         query = self._query
         tokens = {*query.text.split(), *query.other_words, *(term.word for term in query.terms)}
         words = {word for token in tokens for word in written_forms(token)}
         return words.union(*map(umlauts, words))
 
-    def _roots_in(self, lang: str) -> set[str]:
+    def _word_roots(self, lang: str) -> set[str]:
         """Return letters that nearly all forms of the words have: `boundar` of boundary and boundaries."""
         if lang not in self._roots:
             words = self._words.union(self._query.other_words[:_MAX_OTHER_ROOTS])
             stems = (
                 stem.removesuffix("i")
                 for word in words
-                for one in {lang, "en"}
-                for stem in spelt_stems(word, one)
+                for stem_lang in {lang, "en"}
+                for stem in spelt_stems(word, stem_lang)
             )
             pairs = (
                 word[at : at + 2] for word in filter(UNSPACED.match, words) for at in range(len(word) - 1)

@@ -14,20 +14,20 @@ from pkn_protocol.search.meaning import FAR_HITS
 from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.meaning.service import Meaning
+from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.presenting.results import QueryState
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
-    from pknd.finding.search.meaning.ranking import Question
+    from pknd.finding.search.meaning.ranking import QueryEmbedding
 
 _Resume = Callable[[], Awaitable[QueryResult]]
-_MAX_PAUSED = 8
-_PAUSED_SECONDS = 60.0
+_MAX_PAUSED_QUERIES = 8
+_MAX_PAUSE_SECONDS = 60.0
 
 
-class Ordering(Enum):
+class RerankTiming(Enum):
     """The moment at which a query lets the model embed its far results."""
 
     NOW = auto()
@@ -43,17 +43,17 @@ class PausedQueries:
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
-        self._queries = Memo(_MAX_PAUSED)
+        self._queries = Memo(_MAX_PAUSED_QUERIES)
 
-    def keep(self, request: QueryRequest, resume: _Resume) -> None:
+    def add(self, request: QueryRequest, resume: _Resume) -> None:
         self._slot(request).keep((self._monotonic(), resume))
 
-    def of(self, request: QueryRequest) -> _Resume | None:
+    def get(self, request: QueryRequest) -> _Resume | None:
         paused = self._slot(request).value
         if paused is None:
             return None
-        since, resume = paused
-        return resume if self._monotonic() - since < _PAUSED_SECONDS else None
+        paused_at, resume = paused
+        return resume if self._monotonic() - paused_at < _MAX_PAUSE_SECONDS else None
 
     def _slot(self, request: QueryRequest) -> Slot[tuple[float, _Resume]]:
         # A second try has what is left of the time, and "this week" begins later with each request.
@@ -61,56 +61,60 @@ class PausedQueries:
         return self._queries.slot(replace(request, timeout_ms=DEFAULT_TIMEOUT_MS, since=day))
 
 
-def hits_wanted(question: Question | None, limit: int) -> int:
+def hits_to_collect(question: QueryEmbedding | None, limit: int) -> int:
     """Decide how many hits to collect, here and from each peer. Meaning may lift one from below `limit`."""
     return max(limit, FAR_HITS) if question and question.is_long else limit
 
 
-class FarOrder:
+class FarReranker:
     """The far results of one query: peers' hits that are not stored, and the summaries of leads."""
 
-    def __init__(self, meaning: Meaning, found: QueryState, view: PeopleView) -> None:
+    def __init__(self, meaning: MeaningSearch, state: QueryState, view: PeopleView) -> None:
         self._meaning = meaning
-        self._found = found
-        self._turn = asyncio.Lock()
-        self._far = _far_records(found, view)
+        self._state = state
+        self._rerank_lock = asyncio.Lock()
+        self._far_records = _list_far_records(state, view)
         # An author whose sketches lied may have false excerpts too.
-        self._compared = [record for record in self._far if record.author not in view.doubted][:FAR_HITS]
+        self._records_to_embed = [
+            record for record in self._far_records if record.author not in view.doubted
+        ][:FAR_HITS]
 
     @property
-    def is_due(self) -> bool:
-        return bool(self._compared) and len(self._found.ranks) > 1
+    def is_needed(self) -> bool:
+        return bool(self._records_to_embed) and len(self._state.ranks) > 1
 
     @property
-    def takes_time(self) -> bool:
-        return self.is_due and not self._meaning.remembers(self._compared)
+    def is_slow(self) -> bool:
+        return self.is_needed and not self._meaning.has_far_vectors(self._records_to_embed)
 
-    async def apply(self, store: Store) -> None:
+    async def rerank(self, store: Store) -> None:
         """Rank all findings again. If the model fails, they keep their order and get the reason."""
-        found = self._found
-        question = self._found.question
+        state = self._state
+        question = self._state.embedding
         if question is None:
             return
-        vectors = await self._meaning.far_vectors(question, self._compared)
+        vectors = await self._meaning.embed_far_results(question, self._records_to_embed)
         if isinstance(vectors, str):
-            found.meaning_problem = f"results from afar are ordered by words only: {vectors}"
+            state.meaning_problem = f"results from afar are ordered by words only: {vectors}"
             return
-        far = {record.id: vectors.get(record.id) for record in self._far}
+        vectors_by_id = {record.id: vectors.get(record.id) for record in self._far_records}
         # Two tabs may resume one query.
-        async with self._turn:
-            hits = [LocalHit(found.held[cid], rank.text, False, rank) for cid, rank in found.ranks.items()]
-            for hit in await store.read(lambda db: question.blended_with_far(db, hits, far)):
-                found.enter(hit.held, hit.rank, None, confirmed=False)
+        async with self._rerank_lock:
+            hits = [LocalHit(state.records[cid], rank.text, False, rank) for cid, rank in state.ranks.items()]
+            for hit in await store.read(lambda db: question.blend_with_far_hits(db, hits, vectors_by_id)):
+                state.add_hit(hit.stored, hit.rank, None, confirmed=False)
 
 
-def _far_records(found: QueryState, view: PeopleView) -> list[Record]:
+def _list_far_records(state: QueryState, view: PeopleView) -> list[Record]:
     """List the far results, the best first. For a few keywords, meaning counts too little to embed any."""
-    question = found.question
+    question = state.embedding
     if question is None or not question.is_long:
         return []
-    ranked = (found.held[cid] for cid in sorted(found.ranks, key=lambda cid: (-found.ranks[cid].score, cid)))
+    ranked = (
+        state.records[cid] for cid in sorted(state.ranks, key=lambda cid: (-state.ranks[cid].score, cid))
+    )
     return [
-        held.record
-        for held in ranked
-        if not held.rowid or (held.record.author in view.leads and not question.has_vector(held))
+        stored.record
+        for stored in ranked
+        if not stored.rowid or (stored.record.author in view.leads and not question.has_vector(stored))
     ]

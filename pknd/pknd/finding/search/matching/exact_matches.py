@@ -17,13 +17,13 @@ from pkn_protocol.search.query import Query, excluded_parts, wanted_text
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.passage_index import PassageIndex, Starts
 from pkn_protocol.text.word_hashes import phrase_hashes
-from pknd.finding.search.matching.texts import PartialText, TextOf, whole_text
+from pknd.finding.search.matching.texts import PartialText, TextLoader, load_full_text
 from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import StoredRecord
 
 _CODE = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
-_NO_WORD = re.compile(r"[\d.@/:_]")
+_CODE_MARKER = re.compile(r"[\d.@/:_]")
 """Characters that mark a code. A hyphen does not: it joins ordinary words, which people also write apart."""
 _OPTION = re.compile(r"(?<!\S)--?\w+")
 _MAX_CODES = 3
@@ -36,7 +36,7 @@ class ExactPattern(NamedTuple):
 
     words: tuple[str, ...]
     hashes: bytes
-    is_in: Callable[[str], object]
+    occurs_in: Callable[[str], object]
 
 
 def phrase_pattern(words: tuple[str, ...]) -> ExactPattern:
@@ -49,8 +49,10 @@ def code_patterns(query: Query) -> tuple[ExactPattern, ...]:
 
 
 @word_cache(maxsize=1)
-def _codes_in(typed: str) -> tuple[ExactPattern, ...]:
-    codes = [code for code in dict.fromkeys(_CODE.findall(wanted_text(typed))) if _NO_WORD.search(code)]
+def _codes_in(query_text: str) -> tuple[ExactPattern, ...]:
+    codes = [
+        code for code in dict.fromkeys(_CODE.findall(wanted_text(query_text))) if _CODE_MARKER.search(code)
+    ]
     return tuple(
         ExactPattern(
             words,
@@ -67,20 +69,29 @@ def as_typed_pattern(query: Query) -> ExactPattern:
     phrase = phrase_pattern(query.words)
     if "-" not in query.text:
         return phrase
-    typed = {*_OPTION.findall(query.text), *(f"-{part.rstrip('*')}" for part in excluded_parts(query.text))}
-    options = [re.compile(rf"(?i)(?<![\w-]){re.escape(one)}") for one in typed]
-    return phrase._replace(is_in=lambda text: all(one.search(text) for one in options) and phrase.is_in(text))
+    typed_options = {
+        *_OPTION.findall(query.text),
+        *(f"-{part.rstrip('*')}" for part in excluded_parts(query.text)),
+    }
+    options = [re.compile(rf"(?i)(?<![\w-]){re.escape(option)}") for option in typed_options]
+    return phrase._replace(
+        occurs_in=lambda text: all(option.search(text) for option in options) and phrase.occurs_in(text)
+    )
 
 
 def is_in_passages(pattern: ExactPattern, item: Item, passages: Sequence[str]) -> bool:
     """Tell whether consecutive passages have a phrase or code, as written or as readers see them."""
-    if pattern.is_in(written := "".join(passages)):
+    if pattern.occurs_in(source := "".join(passages)):
         return True
-    seen = markup_reader(item.payload.type) if item.payload else None
-    return bool(seen and (plain := " ".join(map(seen, passages))) != written and pattern.is_in(plain))
+    strip_markup = markup_reader(item.payload.type) if item.payload else None
+    return bool(
+        strip_markup
+        and (plain := " ".join(map(strip_markup, passages))) != source
+        and pattern.occurs_in(plain)
+    )
 
 
-def paragraphs_of(text: str) -> list[str]:
+def split_paragraphs(text: str) -> list[str]:
     """Divide a text whose passages are not at hand."""
     return [f"{paragraph}\n\n" for paragraph in text.split("\n\n")]
 
@@ -96,7 +107,7 @@ def find_passages(
     return None
 
 
-def is_indexed_as(text: str, starts: Starts) -> bool:
+def is_indexed_text(text: str, starts: Starts) -> bool:
     """Tell whether the index has read this text. An import may have read it without its byte order mark."""
     length: int = starts.chars.item(-1)
     return len(text) == length or (
@@ -104,37 +115,43 @@ def is_indexed_as(text: str, starts: Starts) -> bool:
     )
 
 
-def occurs(db: sqlite3.Connection, held: StoredRecord, pattern: ExactPattern, text_of: TextOf) -> bool | None:
+def item_has_pattern(
+    db: sqlite3.Connection, stored: StoredRecord, pattern: ExactPattern, text_of: TextLoader
+) -> bool | None:
     """Tell whether an item has a phrase or code. Return None if only a missing text could tell."""
-    item = body_of(held.record)
-    passages = passages_of(db, held) if pattern.hashes else None
+    item = body_of(stored.record)
+    passages = passages_of(db, stored) if pattern.hashes else None
     if passages is not None and pattern.hashes not in passages.words:
         return False
-    text = text_of(db, held)
-    if passages is None or text is None or not is_indexed_as(text, starts := passages.unpack()):
-        return _occurs_in(item, text, pattern)
-    if find_passages(pattern, item, passages, starts, text) or _occurs_in(item, None, pattern):
+    text = text_of(db, stored)
+    if passages is None or text is None or not is_indexed_text(text, starts := passages.unpack()):
+        return _scan_for_pattern(item, text, pattern)
+    if find_passages(pattern, item, passages, starts, text) or _scan_for_pattern(item, None, pattern):
         return True
-    if (whole := whole_text(db, text)) is not text and find_passages(pattern, item, passages, starts, whole):
+    if (full_text := load_full_text(db, text)) is not text and find_passages(
+        pattern, item, passages, starts, full_text
+    ):
         return True
-    return None if isinstance(whole, PartialText) else False
+    return None if isinstance(full_text, PartialText) else False
 
 
-def stored_verdict(db: sqlite3.Connection, held: StoredRecord, query: Query, text_of: TextOf) -> bool | None:
+def check_phrases(
+    db: sqlite3.Connection, stored: StoredRecord, query: Query, text_of: TextLoader
+) -> bool | None:
     """Tell whether an item has all of a query's quoted phrases, and none of its excluded phrases.
 
     Return None if that cannot be decided, because the text is missing or incomplete.
     """
-    has = partial(occurs, db, held, text_of=text_of)
-    if any(has(phrase_pattern(phrase)) for phrase in query.excluded_phrases):
+    has_pattern = partial(item_has_pattern, db, stored, text_of=text_of)
+    if any(has_pattern(phrase_pattern(phrase)) for phrase in query.excluded_phrases):
         return False
-    verdicts = (has(phrase_pattern(phrase)) for phrase in query.phrases)
+    verdicts = (has_pattern(phrase_pattern(phrase)) for phrase in query.phrases)
     return next((verdict for verdict in verdicts if not verdict), True)
 
 
-def _occurs_in(item: Item, text: str | None, pattern: ExactPattern) -> bool | None:
-    if pattern.is_in(item.title) or pattern.is_in(item.excerpt):
+def _scan_for_pattern(item: Item, text: str | None, pattern: ExactPattern) -> bool | None:
+    if pattern.occurs_in(item.title) or pattern.occurs_in(item.excerpt):
         return True
-    if text and is_in_passages(pattern, item, paragraphs_of(text)):
+    if text and is_in_passages(pattern, item, split_paragraphs(text)):
         return True
     return None if text is None or isinstance(text, PartialText) else False

@@ -8,6 +8,6 @@ from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.social.trust.view import PeopleView
 
 
-def own_name(view: PeopleView, person: AuthorId) -> str:
+def public_name(view: PeopleView, person: AuthorId) -> str:
     """Return a person's own name. The user's name for them is private."""
     return clipped(" ".join(view.names.get(person, "").split()), REFERRAL_NAME_BYTES) or "A friend"

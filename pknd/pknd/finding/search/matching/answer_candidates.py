@@ -1,0 +1,187 @@
+"""Search for the notes that may answer a question (SPEC, Search, Who knows what)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import islice, takewhile
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+from pkn_protocol.number_sets import are_among
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.experts import (
+    BY_MEANING,
+    BY_WORDS,
+    MIN_RELEVANCE,
+    MIN_SHARED_WORDS,
+    SUGGESTION_LANGUAGE,
+    Threshold,
+    covering_notes,
+    near_best,
+    score_by_meaning,
+    score_by_words,
+)
+from pkn_protocol.search.names import Name, best_name
+from pkn_protocol.search.query import BadQuery, Query, parse_query, with_straight_quotes
+from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.scoring import Statistics, believed_mean
+from pknd.finding.search.matching.accents import with_accent_variants
+from pknd.finding.search.matching.answering import is_solved, shows_knowledge
+from pknd.finding.search.matching.local import LocalHit, filter_documents
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.postings import Words
+from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.records.lookup import Filter, StoredRecord, held_of_row
+
+if TYPE_CHECKING:
+    from pknd.finding.search.meaning.ranking import QueryEmbedding
+
+_MAX_MATCHES = 1_000
+"""Matches examined for one question. A note further down shares only common words with it."""
+_MAX_COMPARED_BY_MEANING = 64
+"""Best matches by words whose vectors are read, beside the nearest vectors."""
+_MAX_SOLVED_QUESTIONS = 3
+_QUESTION_LENGTHS_SQL = (
+    "SELECT doc, length FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'"
+)
+_OPERATORS_TO_SPACES = str.maketrans('"*-', "   ")
+
+
+class _ParsedQuestion(NamedTuple):
+    """A question's terms, with the documents of each. These and the statistics leave out `question_docs`."""
+
+    query: Query
+    statistics: Statistics
+    docs_by_term: Sequence[Words]
+    question_docs: Words
+
+
+def find_answering_notes(
+    db: sqlite3.Connection,
+    index: IndexReader,
+    title: str,
+    lang: str,
+    filters: Filter,
+    is_eligible: Callable[[StoredRecord], bool],
+    embedding: QueryEmbedding | None = None,
+) -> list[LocalHit]:
+    """List the notes that may answer the question `title`, the best first, among those that count.
+
+    With the question's `embedding`, the rule by words serves only notes without vectors or in other
+    languages.
+    """
+    parsed = _parse_question(db, index, title, lang)
+    if parsed is None:
+        return []
+    matches = Matches(db, parsed.query, parsed.statistics, index, plain=True)
+    total_weight = sum(parsed.statistics.weights())
+    relevant_matches = takewhile(
+        lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
+    )
+    relevances = {doc: score / total_weight for doc, score in relevant_matches}
+    by_words = _scores_by_words(index, parsed, relevances)
+    cosines = (
+        embedding.cosines(db, [*by_words, *islice(relevances, _MAX_COMPARED_BY_MEANING)]) if embedding else {}
+    )
+    by_meaning = {
+        doc: score_by_meaning(cosines[doc], score / total_weight)
+        for doc, score in (matches.scores_of(cosines) if cosines else {}).items()
+    }
+
+    def suggest_notes(scores: Mapping[int, float], threshold: Threshold) -> Iterator[LocalHit]:
+        notes = (
+            (LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0)), score)
+            for note, score in _items_with_min_score(db, scores, threshold.score, filters)
+            if threshold_for(note) is threshold and shows_knowledge(note.record) and is_eligible(note)
+        )
+        return near_best(notes, threshold.share_of_best)
+
+    def threshold_for(note: StoredRecord) -> Threshold:
+        is_english = analysed_as(body_of(note.record)) == SUGGESTION_LANGUAGE
+        return BY_MEANING if is_english and note.rowid in cosines else BY_WORDS
+
+    return [*suggest_notes(by_meaning, BY_MEANING), *suggest_notes(by_words, BY_WORDS)]
+
+
+def find_similar_solved(
+    db: sqlite3.Connection, index: IndexReader, title: str, lang: str, now: int, view: PeopleView
+) -> list[StoredRecord]:
+    """List the solved questions that have most of the words of the question `title`, the best first."""
+    parsed = _parse_question(db, index, title, lang)
+    if parsed is None:
+        return []
+    docs_by_term = [
+        np.intersect1d(index.documents(term.stems), parsed.question_docs) for term in parsed.query.terms
+    ]
+    covering = covering_notes(parsed.statistics.weights(), docs_by_term)
+    if not covering:
+        return []
+    scores = Matches(db, parsed.query, parsed.statistics, index).scores_of(covering)
+    candidates = _items_with_min_score(db, scores, 0.0, Filter(now=now, once=True))
+    return list(
+        islice(
+            (question for question, _ in candidates if is_solved(db, question, view)), _MAX_SOLVED_QUESTIONS
+        )
+    )
+
+
+def _parse_question(
+    db: sqlite3.Connection, index: IndexReader, title: str, lang: str
+) -> _ParsedQuestion | None:
+    # The language of a short question is often guessed wrongly.
+    langs = {lang, *index.languages()}
+    try:
+        query = parse_query(with_straight_quotes(title).translate(_OPERATORS_TO_SPACES), langs)
+    except BadQuery:
+        return None
+    query = with_accent_variants(query, langs, index)
+    # Asking and passing on must not make a word more common, nor the notes seem longer.
+    lengths = dict(db.execute(_QUESTION_LENGTHS_SQL).fetchall())
+    question_docs = index.within(np.array([*lengths], np.uint32))
+    docs_by_term = [
+        np.setdiff1d(index.documents(term.stems), question_docs, assume_unique=True) for term in query.terms
+    ]
+    totals = index.totals()
+    note_count = totals.documents - len(question_docs)
+    length = totals.documents * totals.mean_length - sum(lengths[doc] for doc in question_docs.tolist())
+    statistics = Statistics(
+        note_count, believed_mean(note_count, length / max(note_count, 1)), tuple(map(len, docs_by_term))
+    )
+    return _ParsedQuestion(query, statistics, docs_by_term, question_docs)
+
+
+def _scores_by_words(
+    index: IndexReader, parsed: _ParsedQuestion, relevances: Mapping[int, float]
+) -> dict[int, float]:
+    """Score those matches that reach the threshold by words."""
+    terms = parsed.query.terms
+    weights = parsed.statistics.weights()
+    docs = np.array([*relevances], np.uint32)
+    # A repeated word counts once.
+    docs_by_term = dict(zip((term.stems for term in terms), parsed.docs_by_term, strict=True))
+    shared_words = np.sum([are_among(docs, with_term) for with_term in docs_by_term.values()], axis=0)
+    docs = docs[shared_words >= min(MIN_SHARED_WORDS, len(docs_by_term))]
+    scores = {}
+    for doc, names in index.names(parsed.query.stems, docs.tolist()).items():
+        in_title = sum(
+            weight
+            for term, weight in zip(terms, weights, strict=True)
+            if best_name(term.stems, names) not in (None, Name.TAG)
+        )
+        scores[doc] = score_by_words(relevances[doc], in_title / sum(weights))
+    return {doc: score for doc, score in scores.items() if score >= BY_WORDS.score}
+
+
+def _items_with_min_score(
+    db: sqlite3.Connection, scores: Mapping[int, float], min_score: float, filters: Filter
+) -> Iterator[tuple[StoredRecord, float]]:
+    """Yield the items that reach a score and pass a filter, the best first."""
+    for doc in sorted(scores, key=lambda doc: (-scores[doc], doc)):
+        if scores[doc] < min_score:
+            return
+        for row in filter_documents(db, [doc], filters).values():
+            yield held_of_row(row), scores[doc]
