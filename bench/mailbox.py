@@ -19,8 +19,8 @@ from bench.sizes import sized
 from bench.wiki_pages import Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
-from pknd.network.mailbox.box import ROUND_SECONDS
-from pknd.network.mailbox.places.folder import Folder
+from pknd.network.mailbox.box import ROUND_INTERVAL_SECONDS
+from pknd.network.mailbox.places.folder import FolderPlace
 from tests.support import settling
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
@@ -94,13 +94,13 @@ def _arrival(
 async def _idle_rounds(member: Inside, drive: Path) -> list[Figure]:
     async with member.running() as daemon:
         await daemon.network.mailboxes.use("aero", str(drive))
-        await settling.settle(2.5 * ROUND_SECONDS)
+        await settling.settle(2.5 * ROUND_INTERVAL_SECONDS)
         with (
-            patch.object(Folder, "list", autospec=True, side_effect=Folder.list) as listings,
-            patch.object(Folder, "read", autospec=True, side_effect=Folder.read) as reads,
-            patch.object(Folder, "write", autospec=True, side_effect=Folder.write) as writes,
+            patch.object(FolderPlace, "list", autospec=True, side_effect=FolderPlace.list) as listings,
+            patch.object(FolderPlace, "read", autospec=True, side_effect=FolderPlace.read) as reads,
+            patch.object(FolderPlace, "write", autospec=True, side_effect=FolderPlace.write) as writes,
         ):
-            await settling.settle(_IDLE_ROUNDS * ROUND_SECONDS)
+            await settling.settle(_IDLE_ROUNDS * ROUND_INTERVAL_SECONDS)
     return [
         Figure(f"{name} in {_IDLE_ROUNDS} idle rounds", calls.call_count, "")
         for name, calls in (("listings", listings), ("reads", reads), ("writes", writes))

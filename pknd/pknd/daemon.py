@@ -62,10 +62,10 @@ class Daemon:
         self.faces = faces = FacesWing(storage, social, network, library, finding, transfer, self.stop)
         loops = network.loops | library.loops | finding.loops | storage.loops | transfer.loops | faces.loops
         # Before the loops, so that those that wait for peers see the first dials.
-        await network.directory.recall()
+        await network.directory.load_saved_peers()
         may_wait = (await storage.config.setting("listen")).source is SettingSource.FILE
         await network.channel.start(storage.config.config.listen, finding.peer_handlers, may_wait=may_wait)
-        log.event("daemon.listening", address=" ".join(network.directory.listening()))
+        log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
         try:
             async with asyncio.TaskGroup() as tasks, serving(storage.home, faces.services):
                 running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]

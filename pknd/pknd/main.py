@@ -152,9 +152,9 @@ def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
 
 
 def _read_invitation() -> Invitation:
-    from pknd.network.devices.joining import device_invitation
+    from pknd.network.devices.joining import read_device_invitation
 
-    return device_invitation(sys.stdin.read(_MAX_INPUT_CHARS), now=machine.now())
+    return read_device_invitation(sys.stdin.read(_MAX_INPUT_CHARS), now=machine.now())
 
 
 def _join(home: Home, invitation: Invitation) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import pkn_client
-from pknd.network.devices.joining import DeviceJoin, device_invitation
+from pknd.network.devices.joining import DeviceJoin, read_device_invitation
 from pknd.storage.home import open_home
 from tests.life.machine import Machine
 from tests.life.model import FOUNDER, PEOPLE, PERSON_AT, TEAM, Model
@@ -97,7 +97,7 @@ class World:
         text = self.machines[machine.person].ask("POST", "devices", "invitations")["invitation"]
         now = int(time.time() * 1000)
         joining = DeviceJoin(
-            open_home(machine.home), device_invitation(text, now=now), now, time.monotonic, os.urandom
+            open_home(machine.home), read_device_invitation(text, now=now), now, time.monotonic, os.urandom
         )
         with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
             runner.run(joining.run())

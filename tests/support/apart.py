@@ -11,13 +11,13 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import JoinRequest
 from pkn_protocol.control.items import PublishRequest
 from pknd.daemon import Daemon
-from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from tests.support.inside import Inside
 from tests.support.office import invite
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE
 
-OFFLINE = PlaceError(Failure.UNREACHABLE, "no network")
+OFFLINE = PlaceError(PlaceFailure.UNREACHABLE, "no network")
 
 
 class Apart:

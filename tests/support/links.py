@@ -43,7 +43,7 @@ class Tap:
 
     def listen(self, daemon: Daemon) -> None:
         network: Any = daemon.network.channel
-        make_link, fetch = network._connection, network._fetch
+        make_link, fetch = network._create_connection, network._fetch_block
 
         def tapped_link(frames: FrameSocket, *given: Any, **more: Any) -> Connection:
             socket: Any = frames
@@ -63,7 +63,7 @@ class Tap:
             self.blocks.append(block or b"")
             return block
 
-        network._connection, network._fetch = tapped_link, tapped_fetch
+        network._create_connection, network._fetch_block = tapped_link, tapped_fetch
 
     def came(self, words: bytes) -> bool:
         return any(words in part for part in (*self.frames, *self.blocks))

@@ -104,12 +104,12 @@ async def apart(side: Sequence[Inside], other_side: Sequence[Inside]) -> AsyncIt
                 network = one.daemon.network.channel
                 far = {each.env.keys.device for each in theirs}
 
-                def check(route: Any, peer: Any, far: Any = far, real: Any = network._check_welcome) -> None:
+                def check(route: Any, peer: Any, far: Any = far, real: Any = network._check_peer) -> None:
                     if peer.device in far:
                         raise ChannelError(CloseCode.GOING_AWAY, "the network is split")
                     real(route, peer)
 
-                patches.enter_context(patch.object(network, "_check_welcome", check))
+                patches.enter_context(patch.object(network, "_check_peer", check))
                 for device in far & network.connections.keys():
                     await network.connections[device].close(CloseCode.GOING_AWAY, "the network is split")
         yield

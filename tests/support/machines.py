@@ -8,7 +8,7 @@ import time
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
-from pknd.network.devices.joining import DeviceJoin, device_invitation
+from pknd.network.devices.joining import DeviceJoin, read_device_invitation
 from pknd.storage.home import open_home
 from pknd.storage.store.social import people
 from pknd.storage.store.social.own_settings import setting_blocks
@@ -27,7 +27,7 @@ async def join(new: Inside, first: Inside, invitation: str | None = None) -> Non
         invitation = (
             await first.daemon.network.device_invitations.invite_device(InviteDeviceRequest())
         ).invitation
-    read = device_invitation(invitation, now=new.now())
+    read = read_device_invitation(invitation, now=new.now())
     await DeviceJoin(open_home(new.folder), read, new.now(), time.monotonic, os.urandom).run()
 
 

@@ -145,17 +145,17 @@ class _Handlers:
     def __init__(self, party: Party) -> None:
         self._party = party
 
-    def refusal(self, peer: PeerAuthenticated) -> str | None:
+    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
         return self._party.refusal
 
     def is_near(self, author: AuthorId) -> bool:
         return self._party.near
 
-    async def device_block(self, device: DeviceId) -> bytes | None:
+    async def read_device_record(self, device: DeviceId) -> bytes | None:
         party = self._party
         return party.knows.get(device) if party.look_up is None else await party.look_up(device)
 
-    def told_time(self, device: DeviceId, time_ms: int) -> None:
+    def on_peer_time(self, device: DeviceId, time_ms: int) -> None:
         return
 
     async def serve(self, link: Connection) -> None:
@@ -169,7 +169,7 @@ class _Handlers:
         finally:
             party.heard.cancelled.append("serve")
 
-    async def message(self, link: Connection, message: m.Message) -> None:
+    async def on_message(self, link: Connection, message: m.Message) -> None:
         party = self._party
         if party.on_message is not None:
             await party.on_message(link, message)
@@ -178,19 +178,19 @@ class _Handlers:
             party.heard.wanting.append(link)
         party.tell()
 
-    def request(self, link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
+    def on_request(self, link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         return self._party.answer(link, message)
 
-    async def block(self, link: Connection, cid: Cid) -> bytes | None:
+    async def read_block(self, link: Connection, cid: Cid) -> bytes | None:
         self._party.heard.blocks.append(cid)
         if cid in self._party.stalled:
             await asyncio.Event().wait()
         return self._party.blocks.get(cid)
 
-    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
+    def on_violation(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
         self._party.heard.violations.append(end)
 
-    def ended(self, link: Connection) -> None:
+    def on_disconnected(self, link: Connection) -> None:
         self._party.heard.ended.append(link)
         self._party.tell()
 

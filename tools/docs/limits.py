@@ -16,7 +16,7 @@ from pkn_protocol.records import payload
 from pkn_protocol.records.cbor import LARGEST_INTEGER, MAX_NESTING_DEPTH
 from pkn_protocol.search import budget
 from pkn_protocol.sync import agreement, arrivals, comparisons, negotiation, wants
-from pknd.network.channel.fetching import BYTES_A_RECORD
+from pknd.network.channel.fetching import BYTES_PER_RECORD
 from pknd.network.channel.limits import Limits
 
 _LINK = Limits()
@@ -42,7 +42,7 @@ _CONNECTION = (
     ),
     ("without any message after a `ping`", f"{_LINK.pong_seconds:.0f} s", "4009"),
     ("without reading what the other side sends", f"{_LINK.send_seconds:.0f} s", "4009"),
-    ("requests without a reply", _LINK.outstanding, "4012"),
+    ("requests without a reply", _LINK.max_open_requests, "4012"),
     (
         "messages and requests, without replies",
         f"{_LINK.peer_burst // _MIB} MiB at once, then {_LINK.peer_rate // _MIB} MiB/s",
@@ -73,7 +73,7 @@ _CONNECTION = (
     ("records in a `fetch`", m.MAX_FETCHED_RECORDS, "4001"),
     (
         "the answer to a `fetch`, where 1,024 bytes are added for each message",
-        f"{BYTES_A_RECORD:,} bytes for each record asked for",
+        f"{BYTES_PER_RECORD:,} bytes for each record asked for",
         "`cancel`",
     ),
     ("announced and then not given", _GOSSIP.undelivered, "announcements ignored for a minute"),
@@ -82,8 +82,8 @@ _CONNECTION = (
         f"{MAX_CHARGED:,}; {FORGIVEN_A_SECOND} a second are forgiven",
         "4012",
     ),
-    ("blocks fetched at a time", _LINK.bulk_at_once, "429"),
-    ("blocks refused in a row with 429 for that reason", _LINK.bulk_refusals, "4012"),
+    ("blocks fetched at a time", _LINK.bulk_per_peer, "429"),
+    ("blocks refused in a row with 429 for that reason", _LINK.max_bulk_refusals, "4012"),
     (
         "cost of a query",
         f"{budget.MAX_NODES} nodes, {budget.MAX_BYTES:,} bytes, {budget.MAX_HOPS} hops"

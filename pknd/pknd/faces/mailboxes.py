@@ -9,7 +9,7 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.network.invitations.accepting import Joins
+from pknd.network.invitations.accepting import JoinService
 from pknd.network.mailbox.state import MailboxState
 from pknd.network.mailboxes import Mailboxes
 from pknd.social.trust.view import CurrentView
@@ -23,7 +23,7 @@ class MailboxDesk:
     store: Store
     people: CurrentView
     mailboxes: Mailboxes
-    joins: Joins
+    joins: JoinService
 
     async def mailbox(self, team: str) -> Mailbox:
         return await self._shape(await self.mailboxes.state(team))
@@ -38,7 +38,7 @@ class MailboxDesk:
         return await self._shape(used)
 
     async def stop(self, team: str) -> Mailbox:
-        state = await self.mailboxes.off(team)
+        state = await self.mailboxes.turn_off(team)
         if (circle := state.circle) and (hint := state.hint):
             await self.store.write(lambda db: MAILBOX_OFF.of(circle).put(db, hint))
         return await self._shape(state)
@@ -47,7 +47,7 @@ class MailboxDesk:
         return await self._shape(await self.mailboxes.end(team))
 
     async def decide(self, team: str, decision: GuestDecision) -> Mailbox:
-        await self.mailboxes.decide(team, decision)
+        await self.mailboxes.decide_on_guest(team, decision)
         return await self.mailbox(team)
 
     async def join(self, request: JoinRequest) -> Joining:

@@ -98,7 +98,7 @@ class SharingReview:
         for feed in (await services.transfer.own_feeds.served()).feeds:
             text = f"number {feed.number}, with pages for {feed.choice.audience}"
             yield ReviewEntry("feed", str(feed.number), text)
-        for one in (await services.network.invitations.invitations()).invitations:
+        for one in (await services.network.invitations.list_invitations()).invitations:
             if one.state is InvitationState.OPEN:
                 guest = (
                     "a new computer of yours"
@@ -106,7 +106,7 @@ class SharingReview:
                     else one.circle or one.petname or "a person"
                 )
                 yield ReviewEntry("invitation", str(one.number), f"number {one.number}, for {guest}")
-        for join in (await services.network.joins.joins()).joins:
+        for join in (await services.network.joins.list_joins()).joins:
             if join.state is JoinState.TRYING:
                 inviter = join.petname or ", ".join(join.addresses)
                 yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")

@@ -13,7 +13,7 @@ from pknd.faces.alerts import AlertList
 from pknd.faces.review import old_trust
 from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
-from pknd.network.peers.service import fetching_of
+from pknd.network.peers.service import fetching_status
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.disputes import dispute_alerts
 from pknd.social.trust.leads import gives_leads
@@ -96,7 +96,7 @@ class StatusReport(AlertList):
     async def status(self) -> Status:
         await self._env.store.looked()
         me, now = self._env.keys.author, self._env.now()
-        off = self._network.clocks.off_ms()
+        off = self._network.clocks.offset_ms()
         held, used, indexes, news = await self._env.store.read(
             lambda db: (counts(db), usage(db, me), index_bytes(db), count_unseen(db, now=now))
         )
@@ -112,14 +112,14 @@ class StatusReport(AlertList):
             items=held.items,
             authors=held.authors,
             peers_online=len(self._network.channel.connections),
-            listen=self._network.directory.listening(),
+            listen=self._network.directory.listen_addresses(),
             author_secret_on_disk=await self._library.identity.secret_on_disk(),
             own_bytes=used.own,
             held_bytes=used.others,
             index_bytes=indexes,
             max_disk_bytes=self._config.config.disk_ceiling(self._env.home),
             pid=os.getpid(),
-            fetching=fetching_of(self._network.sync.progress()),
+            fetching=fetching_status(self._network.sync.progress()),
             news=news,
             fingerprint=fingerprint(me),
             clock_off_s=None if off is None else off // 1000,
@@ -135,7 +135,7 @@ class StatusReport(AlertList):
             old_trust=self.old_trust(),
             meaning=await self._finding.meaning.state(),
             recognition=await self._library.recognition.state(),
-            undelivered=await self._network.deliveries.checked(),
+            undelivered=await self._network.deliveries.confirm_and_count(),
             last_heard=await self._network.deliveries.last_heard(),
             to_read=sum(one.waits for one in asked),
         )

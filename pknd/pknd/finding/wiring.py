@@ -49,11 +49,11 @@ class FindingWing:
         # Reading a long document for the index takes seconds, for which no other file has to wait.
         self.index_media_reader = MediaReader()
         self.copies = copies = Copies(env, people, channel, sync, fetcher)
-        fetcher.through_friend = copies.fetch_via_go_between
-        go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.charge)
+        fetcher.fetch_via_friend = copies.fetch_via_go_between
+        go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.try_charge)
         self._unresponsive = UnresponsivePeers()
         forwarder = Forwarder(env, people, channel, sync, self._unresponsive, go_between.forwarded_hits)
-        matchers = MatcherFactory(lambda: fetcher.withheld.records)
+        matchers = MatcherFactory(lambda: fetcher.withheld.demoted_records)
         responder = Responder(env, people, forwarder, sync, matchers)
         self.meaning = meaning = MeaningSearch(env.store, config, network.retention.has_room)
         self.model_offers = ModelOffers(env.store, meaning)
@@ -78,7 +78,7 @@ class FindingWing:
         self.watch_list = WatchList(env, people)
         self.referrals = Referrals(env, publisher, remarks, items.contents, expert_search)
         enclosures = Enclosures(env, publisher, items.contents)
-        self.note_answers = NoteAnswers(env, people, items, remarks, enclosures, channel.authors)
+        self.note_answers = NoteAnswers(env, people, items, remarks, enclosures, channel.connected_authors)
         self.kept_notes = KeptNotes(env, publisher, remarks, enclosures)
         self.questions = QuestionList(env, publisher, remarks, self.referrals.describe_passing)
         self.relay = Relay(env, publisher, enclosures)
@@ -114,6 +114,6 @@ class FindingWing:
         await asyncio.to_thread(self.index_media_reader.close)
 
     def _fetch_shared_items(self, result: IngestResult, connection: Connection | None) -> None:
-        item_ids = {record.item_id for record in result.cited if record.kind == "share"}
+        item_ids = {record.item_id for record in result.unsealed if record.kind == "share"}
         if connection is not None and item_ids:
-            self._network.late_writes.begin(self.copies.fetch_shared(connection.peer.author, item_ids))
+            self._network.background_writes.begin(self.copies.fetch_shared(connection.peer.author, item_ids))

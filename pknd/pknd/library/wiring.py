@@ -67,9 +67,9 @@ class LibraryWing:
             people,
             self.media.reader,
             announce=network.announce,
-            check_room=network.retention.check_own,
+            check_room=network.retention.check_free_space,
         )
-        people.wire(self.publisher, online=channel.authors)
+        people.wire(self.publisher, online=channel.connected_authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
         self.holders = holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)
@@ -110,7 +110,9 @@ class LibraryWing:
             "misread": self.misread.run,
             "web pages": partial(convert_web_pages, env, publisher),
             "joins": partial(Joins(env, publisher).run, sync),
-            "missed notices": partial(MissedNotices(env, publisher, items.erasing).run, sync.caught_up),
+            "missed notices": partial(
+                MissedNotices(env, publisher, items.erasing).run, sync.wait_until_caught_up
+            ),
             "kept words": partial(KeptWords(env, publisher, items.retracting).run, sync),
             "drafts": Sweeping(env, publisher, items, self.live, self.drafts).run,
             "shared versions": self.live.run,

@@ -14,7 +14,7 @@ from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection, ConnectionEnd
-from pknd.network.invitations.joining import ANSWER_SECONDS
+from pknd.network.invitations.joining import ANSWER_TIMEOUT_SECONDS
 from pknd.network.peers.dial_outcome import is_refusal
 from pknd.network.sync.service import REMOVED_BY_OWNER
 from pknd.network.wiring import NetworkWing
@@ -36,44 +36,47 @@ class LiveHandlers(Protocol):
 
 @value_class
 class PeerHandlers:
-    """Passes events of the channel to the services. `answer` and `give` belong to the search."""
+    """Passes events of the channel to the services.
+
+    `answer_query` and `serve_records` belong to the search.
+    """
 
     env: Environment
     people: People
     wing: NetworkWing
-    answer: Callable[[Connection, m.Ask], AsyncIterator[m.Answers]]
-    give: Callable[[Connection, m.Fetch], AsyncIterator[m.Records]]
+    answer_query: Callable[[Connection, m.Ask], AsyncIterator[m.Answers]]
+    serve_records: Callable[[Connection, m.Fetch], AsyncIterator[m.Records]]
     live: LiveHandlers
 
-    def refusal(self, peer: PeerAuthenticated) -> str | None:
+    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
         if self.people.view.trust(peer.author) is Trust.BLOCKED:
             return "not welcome here"
         if (peer.author, peer.device) in self.people.view.removed:
             return REMOVED_BY_OWNER
-        return self.wing.ban_list.refusal(peer.device)
+        return self.wing.ban_list.ban_reason(peer.device)
 
     def is_near(self, author: AuthorId) -> bool:
         return author in self.people.view.neighbours
 
-    async def device_block(self, device: DeviceId) -> bytes | None:
+    async def read_device_record(self, device: DeviceId) -> bytes | None:
         return await self.env.store.read(lambda db: device_block(db, device))
 
-    def told_time(self, device: DeviceId, time_ms: int) -> None:
-        self.wing.clocks.told(device, time_ms)
+    def on_peer_time(self, device: DeviceId, time_ms: int) -> None:
+        self.wing.clocks.record_time(device, time_ms)
 
     async def serve(self, connection: Connection) -> None:
         if connection.peer.agent.startswith(GUEST_AGENT):
             # Its keys serve for one request. It is no person to list, and no peer to dial again.
-            await asyncio.sleep(ANSWER_SECONDS)
+            await asyncio.sleep(ANSWER_TIMEOUT_SECONDS)
             await connection.close(CloseCode.GOING_AWAY, "the time to join is over")
             return
-        self.wing.candidates.met(connection.peer.device, connection.peer.author)
-        self.wing.dialer.met(connection.peer.device)
+        self.wing.candidates.add_device(connection.peer.device, connection.peer.author)
+        self.wing.dialer.on_connected(connection.peer.device)
         self.wing.reach.met(connection)
         self.live.met(connection)
-        await self.wing.directory.remember(connection)
+        await self.wing.directory.remember_connection(connection)
         self.env.store.changes.tell(Topic.CONNECTIONS)
-        self.wing.joining.met(connection)
+        self.wing.joining.on_connected(connection)
         async with (
             self.wing.exchange.serving(connection),
             self.wing.changes.serving(connection),
@@ -81,7 +84,7 @@ class PeerHandlers:
         ):
             await self.wing.sync.serve(connection)
 
-    async def message(self, connection: Connection, message: m.Message) -> None:
+    async def on_message(self, connection: Connection, message: m.Message) -> None:
         if isinstance(message, m.Seek | m.Present):
             self.wing.reach.receive(connection, message)
             return
@@ -94,16 +97,16 @@ class PeerHandlers:
         if isinstance(message, m.Leads | m.Want):
             self.wing.leads.receive(connection, message)
         if isinstance(message, m.Compare):
-            self.wing.clocks.compared(connection.peer.device, message.at)
+            self.wing.clocks.record_comparison_hour(connection.peer.device, message.at)
         await self.wing.sync.receive(connection, message)
 
-    async def request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
+    async def on_request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         match message:
             case m.Fetch():
-                async for part in self.give(connection, message):
-                    yield part
+                async for records in self.serve_records(connection, message):
+                    yield records
             case m.Ask():
-                async for answers in self.answer(connection, message):
+                async for answers in self.answer_query(connection, message):
                     yield answers
             case m.Have():
                 await self.wing.sync.wait_for_proofs(connection)
@@ -134,20 +137,20 @@ class PeerHandlers:
     def _is_in_team(self, connection: Connection, circle: str) -> bool:
         return circle in self.people.view.teams and connection.peer.author in self.people.view.members(circle)
 
-    async def block(self, connection: Connection, cid: Cid) -> bytes | None:
+    async def read_block(self, connection: Connection, cid: Cid) -> bytes | None:
         await self.wing.sync.wait_for_proofs(connection)
         self.wing.receipts.retry_now(connection)
         return await self.wing.blocks.give(connection, cid)
 
-    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
-        self.wing.ban_list.note(peer, end.reason)
+    def on_violation(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
+        self.wing.ban_list.ban(peer, end.reason)
 
-    def ended(self, connection: Connection) -> None:
+    def on_disconnected(self, connection: Connection) -> None:
         refused = connection.ended is not None and is_refusal(connection.ended.code)
         crowded = connection.ended is not None and connection.ended.code is CloseCode.TOO_MANY
-        self.wing.dialer.lost(connection.peer.device, refused=refused, crowded=crowded)
+        self.wing.dialer.on_disconnected(connection.peer.device, refused=refused, crowded=crowded)
         self.wing.reach.ended(connection)
         self.live.ended(connection)
-        self.wing.note_leftover()
-        self.wing.clocks.gone(connection.peer.device)
-        self.wing.late_writes.begin(self.wing.directory.note_end(connection))
+        self.wing.count_discarded_object()
+        self.wing.clocks.forget_device(connection.peer.device)
+        self.wing.background_writes.begin(self.wing.directory.on_disconnected(connection))

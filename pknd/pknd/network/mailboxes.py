@@ -12,7 +12,7 @@ from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.mailboxes import TEAMS_ONLY, GuestDecision
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.mailbox.state import MailboxDependencies, MailboxState, unused_state
+from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
 from pknd.social.trust.audiences import circle_label, find_circle
 from pknd.storage.keys.logins import Login
 from pknd.storage.store.social.mailboxes import saved_mailboxes
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
 class Mailboxes:
     """The methods that change something raise DomainError."""
 
-    def __init__(self, around: MailboxDependencies) -> None:
-        self._around = around
+    def __init__(self, dependencies: MailboxDependencies) -> None:
+        self._dependencies = dependencies
         self._service: MailboxService | None = None
 
     async def load(self) -> None:
-        if saved := await self._around.env.store.read(saved_mailboxes):
-            await (await self._loaded()).load(saved)
+        if saved := await self._dependencies.env.store.read(saved_mailboxes):
+            await (await self._load_service()).load(saved)
 
     async def run(self) -> None:
         if self._service:
@@ -50,67 +50,71 @@ class Mailboxes:
         yes: bool = False,
     ) -> MailboxState:
         """Name this machine's place for a team. A team that is unknown here is sought in that place."""
-        return await (await self._loaded()).use(team, address, login, hint, yes=yes)
+        return await (await self._load_service()).use_place(team, address, login, hint, yes=yes)
 
     async def join(
         self, request: shapes.JoinRequest, address: str, *, login: Login | None = None
     ) -> shapes.Joining:
         """Accept an invitation, and knock at its team's mailbox until an admin answers."""
-        return await (await self._loaded()).join(request, address, login)
+        return await (await self._load_service()).join(request, address, login)
 
-    async def off(self, team: str) -> MailboxState:
+    async def turn_off(self, team: str) -> MailboxState:
         """Stop using a team's mailbox on this machine."""
-        return await (await self._loaded()).off(team)
+        return await (await self._load_service()).stop_using(team)
 
     async def end(self, team: str) -> MailboxState:
         """End a team's mailbox for all members."""
-        return await (await self._loaded()).end(team)
+        return await (await self._load_service()).end_for_team(team)
 
-    async def decide(self, team: str, decision: GuestDecision) -> None:
+    async def decide_on_guest(self, team: str, decision: GuestDecision) -> None:
         """Admit or decline a guest whose link has expired."""
-        await (await self._loaded()).decide(team, decision)
+        await (await self._load_service()).decide_on_guest(team, decision)
 
-    def troubles(self) -> list[str]:
+    def list_problems(self) -> list[str]:
         """Name the mailboxes of the user's teams through which work may not travel now."""
-        view = self._around.people.view
+        view = self._dependencies.people.view
         return [
             f"the mailbox of {circle_label(view, box.team)} {box.trouble}"
-            for box in (self._service.named if self._service else ())
+            for box in (self._service.current_boxes if self._service else ())
             if box.trouble and box.team and box.team.id in view.circles
         ]
 
-    def obstacle(self, audience: str, *, is_posted: bool = False) -> str | None:
+    def explain_obstacle(self, audience: str, *, is_posted: bool = False) -> str | None:
         """Say why no mailbox carries the user's work for an audience, if this machine uses any."""
-        boxes = self._service.named if self._service else []
-        if (box := next((one for one in boxes if one.carries(audience)), None)) is None:
-            return TEAMS_ONLY if boxes and audience not in self._around.people.view.circles else None
+        boxes = self._service.current_boxes if self._service else []
+        if (box := next((mailbox for mailbox in boxes if mailbox.carries(audience)), None)) is None:
+            return TEAMS_ONLY if boxes and audience not in self._dependencies.people.view.circles else None
         if box.is_unconfirmed and not (box.saved.left_at or box.saved.problem):
             return "the mailbox may have moved, so confirm its place"
-        if box.unreadable and not (box.saved.left_at or box.saved.problem or box.found.halted_by):
+        if box.unreadable_files and not (box.saved.left_at or box.saved.problem or box.status.halted_by):
             return "the mailbox has files that cannot be read"
         if box.trouble:
             # Phones show this too, and get no paths.
             return "the mailbox has moved" if box.saved.left_at else "the mailbox does not work now"
         return (
-            None if is_posted else next((f"an item {why}" for why in box.held_back(audience).values()), None)
+            None
+            if is_posted
+            else next((f"an item {reason}" for reason in box.oversized_records(audience).values()), None)
         )
 
     async def state(self, team: str) -> MailboxState:
         if self._service and (box := self._service.find(team)):
             return await self._service.state(box)
-        view = self._around.people.view
-        state = unused_state(view, find_circle(view, team))
+        view = self._dependencies.people.view
+        state = state_from_log(view, find_circle(view, team))
         if self._service and (ended := self._service.find_ended(team)):
             return replace(state, undecided=(await self._service.state(ended)).undecided)
         return state
 
     async def states(self) -> list[MailboxState]:
         """List the mailboxes in use, then those of the user's teams that have no place here."""
-        used = [await one.state() for one in self._service.named] if self._service else []
-        view = self._around.people.view
-        others = (view.circles.keys() & view.teams.keys()) - {one.circle for one in used}
+        used = [await mailbox.state() for mailbox in self._service.current_boxes] if self._service else []
+        view = self._dependencies.people.view
+        unused_teams = (view.circles.keys() & view.teams.keys()) - {state.circle for state in used}
         return used + [
-            unused_state(view, view.teams[one]) for one in sorted(others) if view.teams[one].mailbox
+            state_from_log(view, view.teams[team_id])
+            for team_id in sorted(unused_teams)
+            if view.teams[team_id].mailbox
         ]
 
     async def alerts(self) -> list[Alert]:
@@ -128,17 +132,21 @@ class Mailboxes:
         """Run a round now, for one circle or all, and wait some seconds for it."""
         if self._service:
             await asyncio.gather(
-                *(one.flush() for one in self._service.named if not circle or one.carries(circle))
+                *(
+                    mailbox.flush()
+                    for mailbox in self._service.current_boxes
+                    if not circle or mailbox.carries(circle)
+                )
             )
 
-    async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
+    async def ingest_unread(self, circle: str, people: Collection[AuthorId]) -> None:
         """Take the records that former members left in their packs."""
         for box in list(self._service.boxes) if self._service else ():
             if box.carries(circle):
-                await box.take_unread(circle, people)
+                await box.accept_unread_work(circle, people)
 
-    async def _loaded(self) -> MailboxService:
+    async def _load_service(self) -> MailboxService:
         module = await asyncio.to_thread(import_module, "pknd.network.mailbox.service")
-        make: Callable[[MailboxDependencies], MailboxService] = module.MailboxService
-        self._service = self._service or make(self._around)
+        service_class: Callable[[MailboxDependencies], MailboxService] = module.MailboxService
+        self._service = self._service or service_class(self._dependencies)
         return self._service

@@ -43,19 +43,19 @@ from pknd.storage.store.social.acquaintances import acquaintances
 STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
 SPARE_BYTES = 4 * 1024 * 1024
 """Left free on the volume: SQLite's log and other programs need some."""
-_BATCH = 500
+_BATCH_SIZE = 500
 """Records or items that one transaction takes out: publishing does not wait for more."""
 _MAX_BATCHES = 1000
 _MAX_HALVINGS = 4
 """In one upkeep. The index frees its pages later, so more could delete too much."""
-_FULL_SHARE = 0.9
+_PREFETCH_SHARE = 0.9
 """From this share of the ceiling on nothing is fetched unasked."""
 
 
 class Retention:
-    """Room on the disk. `online` gives the connected authors, `max_disk` the bytes for others' items.
+    """Room on the disk. `online_authors` gives the connected authors, `max_disk` the bytes for others' items.
 
-    `clock_off` tells how many ms this clock is ahead of the peers'.
+    `clock_offset` tells how many ms this clock is ahead of the peers'.
     """
 
     def __init__(
@@ -63,15 +63,15 @@ class Retention:
         env: Environment,
         people: CurrentView,
         *,
-        online: Callable[[], frozenset[AuthorId]],
+        online_authors: Callable[[], frozenset[AuthorId]],
         max_disk: Callable[[], int],
-        clock_off: Callable[[], int | None] = lambda: None,
+        clock_offset: Callable[[], int | None] = lambda: None,
     ) -> None:
         self._env = env
         self._people = people
-        self._online = online
+        self._online_authors = online_authors
         self._max_disk = max_disk
-        self._clock_off = clock_off
+        self._clock_offset = clock_offset
 
     async def maintain(self) -> None:
         """Delete what has expired, strangers not seen for a month, and what exceeds the ceilings.
@@ -86,26 +86,28 @@ class Retention:
 
     async def _maintain(self) -> None:
         # A fast clock hides items early, but they return with the right time.
-        now = self._env.now() - max(self._clock_off() or 0, 0)
-        expired = await self._in_batches(lambda db: remove_expired(db, now=now, limit=_BATCH).records)
-        view, room = self._people.view, self._max_disk() // STRANGERS_SHARE
-        await self._env.store.write(
-            partial(expire_copies, known=view.known, leads=view.leads, now=now, room=room)
+        now = self._env.now() - max(self._clock_offset() or 0, 0)
+        expired = await self._write_in_batches(
+            lambda db: remove_expired(db, now=now, limit=_BATCH_SIZE).records
         )
-        marks = await self._env.store.read(bytes_of_marks)
-        await self._trim(marks)
-        gone = await self._forget_strangers(marks, now)
+        view, copies_ceiling = self._people.view, self._max_disk() // STRANGERS_SHARE
+        await self._env.store.write(
+            partial(expire_copies, known=view.known, leads=view.leads, now=now, room=copies_ceiling)
+        )
+        mark_bytes = await self._env.store.read(bytes_of_marks)
+        await self._trim_blocked_and_marks(mark_bytes)
+        forgotten_count = await self._forget_strangers(mark_bytes, now)
         freed = await self._make_room(0)
         # Blocking frees pages too.
         await self._env.store.write(release_database_pages)
-        if expired or gone or freed:
-            log.event("store.made_room", expired=expired, strangers=gone, bytes=freed)
+        if expired or forgotten_count or freed:
+            log.event("store.made_room", expired=expired, strangers=forgotten_count, bytes=freed)
 
-    async def has_room(self, size: int = 0, share: float = _FULL_SHARE) -> bool:
+    async def has_room(self, size: int = 0, share: float = _PREFETCH_SHARE) -> bool:
         """Tell whether `size` bytes that the user has not asked for fit into a share of `max_disk`."""
-        full = self._max_disk() * share - size
-        fits = (await self._usage()).others < full
-        return fits and await self._free() > SPARE_BYTES + size
+        threshold = self._max_disk() * share - size
+        fits = (await self._read_usage()).others < threshold
+        return fits and await self._read_free_bytes() > SPARE_BYTES + size
 
     async def make_room(self, size: int) -> None:
         """Make room for so many bytes that the user wants.
@@ -120,16 +122,16 @@ class Retention:
                 f"it has {rounded_size(size)}; max_disk allows {rounded_size(ceiling)} for others' files",
                 NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
             )
-        free = await self._free()
+        free = await self._read_free_bytes()
         if size + SPARE_BYTES > free:
             raise DomainError(
                 ErrorCode.NO_ROOM,
-                f"it has {amounts.size(size)}; {self._volume_has(free)}",
+                f"it has {amounts.size(size)}; {self._describe_free_space(free)}",
                 "free some space there",
             )
         await self._make_room(size)
 
-    def check_own(self, size: int) -> None:
+    def check_free_space(self, size: int) -> None:
         """Check the room for own content; blocking, for a thread of the caller.
 
         Raises:
@@ -139,78 +141,81 @@ class Retention:
         if size + SPARE_BYTES > free:
             raise DomainError(
                 ErrorCode.NO_ROOM,
-                f"this needs {amounts.size(size)}; {self._volume_has(free)}",
+                f"this needs {amounts.size(size)}; {self._describe_free_space(free)}",
                 "free some space there; nothing was stored",
             )
 
-    async def _trim(self, marks: Mapping[AuthorId, int]) -> None:
+    async def _trim_blocked_and_marks(self, mark_bytes: Mapping[AuthorId, int]) -> None:
         """Delete what earlier programs kept of blocked people, and floods of retraction marks."""
         view, max_disk = self._people.view, self._max_disk()
         for author in view.blocked:
             await self._env.store.write(partial(trim_blocked, author=author))
-        for author, size in marks.items():
-            share = view.quotas[author].bytes if author in view.quotas else max_disk
-            if author != view.me and size > close_cap(share, max_disk=max_disk):
+        for author, size in mark_bytes.items():
+            quota = view.quotas[author].bytes if author in view.quotas else max_disk
+            if author != view.me and size > close_cap(quota, max_disk=max_disk):
                 await self._env.store.write(partial(trim_marks, author=author))
 
-    async def _forget_strangers(self, marks: Mapping[AuthorId, int], now: int) -> int:
-        view, online = self._people.view, self._online()
+    async def _forget_strangers(self, mark_bytes: Mapping[AuthorId, int], now: int) -> int:
+        view, online_authors = self._people.view, self._online_authors()
         ceiling = self._max_disk() // STRANGERS_SHARE
         if view.leads:
             ceiling -= leads_room(self._max_disk())
 
-        def find(db: sqlite3.Connection) -> list[Stranger]:
+        def find_strangers(db: sqlite3.Connection) -> list[Stranger]:
             known = view.neighbours | view.writers | view.blocked | acquaintances(db, view.me)
-            return strangers(db, known, marks, without=view.leads)
+            return strangers(db, known, mark_bytes, without=view.leads)
 
-        found = await self._env.store.read(find)
-        held = sum(stranger.bytes for stranger in found)
-        oldest = now - STRANGER_UNSEEN_MS
-        gone = 0
-        for stranger in found:
-            is_due = 0 < stranger.seen < oldest and not stranger.is_involved
-            if stranger.author not in online and (is_due or held > ceiling):
-                forget = partial(forget_stranger, author=stranger.author, wholly=held > ceiling)
-                gone += bool(await self._env.store.write(forget))
-                held -= stranger.bytes
-        return gone
+        candidates = await self._env.store.read(find_strangers)
+        stranger_bytes = sum(stranger.bytes for stranger in candidates)
+        cutoff = now - STRANGER_UNSEEN_MS
+        forgotten_count = 0
+        for stranger in candidates:
+            is_expired = 0 < stranger.seen < cutoff and not stranger.is_involved
+            if stranger.author not in online_authors and (is_expired or stranger_bytes > ceiling):
+                forget = partial(forget_stranger, author=stranger.author, wholly=stranger_bytes > ceiling)
+                forgotten_count += bool(await self._env.store.write(forget))
+                stranger_bytes -= stranger.bytes
+        return forgotten_count
 
-    def _distances(self) -> dict[AuthorId, int]:
+    def _eviction_distances(self) -> dict[AuthorId, int]:
         """Order people for making room. Present and former colleagues count like trusted people."""
         view = self._people.view
-        close = view.former | view.writers
-        return {**view.distances, **dict.fromkeys(close, 1)}
+        colleagues = view.former | view.writers
+        return {**view.distances, **dict.fromkeys(colleagues, 1)}
 
     async def _make_room(self, size: int) -> int:
         """Delete until `size` bytes more would fit; how many bytes went."""
-        before = (await self._usage()).others
+        before = (await self._read_usage()).others
         surplus = before + size - self._max_disk()
         if surplus <= 0:
             return 0
         # Contents of former colleagues and friends go last: their authors no longer give them out.
-        me, distances = self._env.keys.author, self._distances() | dict.fromkeys(self._people.view.former, 0)
+        me, distances = (
+            self._env.keys.author,
+            self._eviction_distances() | dict.fromkeys(self._people.view.former, 0),
+        )
         for _ in range(_MAX_BATCHES):
             freed = await self._env.store.write(
-                partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH)
+                partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH_SIZE)
             )
             surplus -= freed
             if surplus <= 0 or freed == 0:
                 break
         if surplus > 0:
-            await self._halve_farthest(size)
-        after = (await self._usage()).others
+            await self._halve_farthest_authors(size)
+        after = (await self._read_usage()).others
         log.event("store.ceiling_reached", LogLevel.WARNING, held=before, ceiling=self._max_disk())
         return before - after
 
-    async def _halve_farthest(self, size: int) -> None:
+    async def _halve_farthest_authors(self, size: int) -> None:
         """Delete the older half of the records of the farthest authors, when deleting contents was not
         enough. In circles the largest author loses first."""
-        view, distances = self._people.view, self._distances()
+        view, distances = self._people.view, self._eviction_distances()
         by_distance: dict[int, list[AuthorId]] = {}
-        held = await self._env.store.read(
+        authors = await self._env.store.read(
             lambda db: [AuthorId(a) for (a,) in db.execute("SELECT DISTINCT author FROM record")]
         )
-        for author in held:
+        for author in authors:
             if author != view.me and author not in view.writers:
                 by_distance.setdefault(distances.get(author, BEYOND_HORIZON), []).append(author)
         for distance in sorted(by_distance, reverse=True):
@@ -220,35 +225,35 @@ class Retention:
                 await self._env.store.write(
                     partial(lead_quota(view, self._max_disk()).note_cuts, authors=leads)
                 )
-            if (await self._usage()).others + size <= self._max_disk():
+            if (await self._read_usage()).others + size <= self._max_disk():
                 return
         for _ in range(_MAX_HALVINGS):
             halved = await self._env.store.write(self._halve_largest_writer)
-            if not halved or (await self._usage()).others + size <= self._max_disk():
+            if not halved or (await self._read_usage()).others + size <= self._max_disk():
                 return
 
     def _halve_largest_writer(self, db: sqlite3.Connection) -> bool:
         view = self._people.view
-        largest = max(view.writers, key=lambda one: held_of(db, one).bytes, default=None)
+        largest = max(view.writers, key=lambda writer: held_of(db, writer).bytes, default=None)
         if largest is None or not halve_records(db, largest):
             return False
         circle_quota(view, self._max_disk()).note_cuts(db, view.writers & floors(db).keys())
         return True
 
-    async def _in_batches(self, work: Callable[[sqlite3.Connection], int]) -> int:
-        done = 0
+    async def _write_in_batches(self, work: Callable[[sqlite3.Connection], int]) -> int:
+        total = 0
         for _ in range(_MAX_BATCHES):
-            step = await self._env.store.write(work)
-            done += step
-            if step == 0:
+            count = await self._env.store.write(work)
+            total += count
+            if count == 0:
                 break
-        return done
+        return total
 
-    def _volume_has(self, free: int) -> str:
+    def _describe_free_space(self, free: int) -> str:
         return f"the volume of {self._env.home} has {amounts.size(free)} left"
 
-    async def _usage(self) -> Usage:
+    async def _read_usage(self) -> Usage:
         return await self._env.store.read(lambda db: usage(db, self._env.keys.author))
 
-    async def _free(self) -> int:
+    async def _read_free_bytes(self) -> int:
         return (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free

@@ -18,8 +18,8 @@ from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
 from pknd.base.threads import release_free_memory
 from pknd.base.version import AGENT
-from pknd.network.channel.network import HIDDEN, Network
-from pknd.network.channel.ports import AddressAbsent
+from pknd.network.channel.network import HIDDEN_REASON, Network
+from pknd.network.channel.ports import AddressUnavailable
 from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
@@ -29,28 +29,28 @@ from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.catching_up import caught_up_with_devices
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
-from pknd.network.invitations.accepting import Joins
+from pknd.network.invitations.accepting import JoinService
 from pknd.network.invitations.addresses import own_addresses
-from pknd.network.invitations.admission import Host, PersonAdmission
-from pknd.network.invitations.hiding import Hiding
+from pknd.network.invitations.admission import InvitationHost, PersonAdmission
+from pknd.network.invitations.hiding import HiddenModeGate
 from pknd.network.invitations.introducers import Introducers
-from pknd.network.invitations.joining import Joining, PersonAcceptance
-from pknd.network.invitations.leaving import SeatRequests
-from pknd.network.invitations.service import InvitationDesk
+from pknd.network.invitations.joining import Joiner, PersonAcceptance
+from pknd.network.invitations.leaving import MembershipRequests
+from pknd.network.invitations.service import InvitationService
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailboxes import Mailboxes
 from pknd.network.peers.ban_list import BanList
-from pknd.network.peers.clocks import Clocks
+from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, discovery_addresses
 from pknd.network.peers.network_watch import POLL_SECONDS, NetworkWatch
-from pknd.network.peers.redating import Redating
+from pknd.network.peers.redating import DateRepairer
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.port_mapping.mapper import PortMapper, expects_others
 from pknd.network.reach.holders import reach_holder
-from pknd.network.reach.report import ReachReport
+from pknd.network.reach.report import ReachReporter
 from pknd.network.reach.service import Reach
 from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
@@ -75,7 +75,7 @@ _DISCARDS_PER_COLLECTION = 16
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     """Make the wing and load its state. It does not listen yet."""
-    network = NetworkWing(storage, social, await _channel(storage))
+    network = NetworkWing(storage, social, await _create_channel(storage))
     await network.ban_list.load()
     await network.sync.start()
     await network.choose_neighbours()
@@ -88,11 +88,11 @@ class NetworkWing:
         env, config, people, max_disk = storage.env, storage.config, social.people, storage.max_disk
         self._env, self._config, self._social = env, config, social
         self.channel = channel
-        self._leftovers = 0
-        self.late_writes = Tasks(_write_failed)
+        self._discard_count = 0
+        self.background_writes = Tasks(_log_write_failure)
         """Short writes that nobody waits for. The store finishes them before it closes."""
-        self.ban_list = BanList(env, self.late_writes.begin)
-        self.clocks = Clocks(env, people, channel)
+        self.ban_list = BanList(env, self.background_writes.begin)
+        self.clocks = ClockMonitor(env, people, channel)
         self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
         self.leads = LeadKeeper(env, people, sync)
         self.changes = changes = ChangeExchange(env, people, channel)
@@ -105,22 +105,29 @@ class NetworkWing:
             env.random_bytes,
             partial(expects_others, env, people),
         )
-        self.candidates = candidates = NeighbourCandidates(people, sync, channel, lambda: changes.uninformed)
+        self.candidates = candidates = NeighbourCandidates(
+            people, sync, channel, lambda: changes.uninformed_members
+        )
         self.dialer = dialer = Dialer(
             env.keys.device,
             channel,
             clock=env.monotonic,
             random=env.random,
-            known=candidates.devices,
+            known_devices=candidates.devices,
             describe=candidates.describe,
-            shuns=lambda key: self._hiding.shuts_out(candidates.author(key)),
-            wall=env.now,
-            misfiled=lambda *found: self.late_writes.begin(self.directory.refile_address(*found)),
+            is_excluded=lambda key: self._hiding.is_shut_out(candidates.author_of(key)),
+            wall_clock=env.now,
+            on_wrong_device=lambda *found: self.background_writes.begin(
+                self.directory.reassign_address(*found)
+            ),
         )
         self.discovery = LocalDiscovery(
-            env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
+            env.keys.device,
+            random_bytes=env.random_bytes,
+            on_found=dialer.on_announcement,
+            on_lost=dialer.forget_instance,
         )
-        channel.is_denied = self.discovery.probe_denial
+        channel.is_lan_denied = self.discovery.probe_denial
         self._discovery_timer = discovery_timer = DiscoveryTimer(env.monotonic)
         self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
         self.directory: PeerDirectory = PeerDirectory(
@@ -133,52 +140,58 @@ class NetworkWing:
             self.discovery,
             candidates,
             discovery_timer,
-            reachability=ReachReport(config, people, channel, reach, self.port_mapper, self.discovery),
-            meeting_problem=reach.meetings.problem,
+            reachability=ReachReporter(config, people, channel, reach, self.port_mapper, self.discovery),
+            meeting_problem=reach.meetings.last_problem,
         )
-        self.introducers = Introducers(channel, reach, self.directory.reached)
+        self.introducers = Introducers(channel, reach, self.directory.remember_manual_peer)
         self.retention = Retention(
-            env, people, online=channel.authors, max_disk=max_disk, clock_off=self.clocks.off_ms
+            env,
+            people,
+            online_authors=channel.connected_authors,
+            max_disk=max_disk,
+            clock_offset=self.clocks.offset_ms,
         )
         self.fetcher = fetcher = Fetcher(
             env,
             people,
             channel,
             self.retention,
-            caught_up=sync.caught_up,
+            caught_up=sync.wait_until_caught_up,
             reach_holder=partial(reach_holder, reach.meetings),
         )
         self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
-        self.redating = Redating(env, people, self.clocks, sync)
+        self.redating = DateRepairer(env, people, self.clocks, sync)
         self.recovery_writer = RecoveryWriter(env, sync.announce)
-        self.invitations = desk = InvitationDesk(
+        self.invitations = invitation_desk = InvitationService(
             env,
             people,
             lambda: own_addresses(config.config.listen.host, channel.port),
             self.introducers,
             self.port_mapper,
-            self._compare,
+            self._exchange_changes,
             discovery_timer,
         )
-        self.exchange = StateExchange(env, config, self._own_state_changed)
+        self.exchange = StateExchange(env, config, self._on_own_state_changed)
         self.caught_up_with_devices = partial(
             caught_up_with_devices, env, channel, dialer, sync, self.exchange
         )
-        self.device_invitations = DeviceInvitations(env, desk, self.exchange, people.circles_changed)
-        self.host = Host(
+        self.device_invitations = DeviceInvitations(
+            env, invitation_desk, self.exchange, people.circles_changed
+        )
+        self.host = InvitationHost(
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
         )
-        self._hiding: Hiding = Hiding(env, config, people, self.host, changes, reach.memory)
+        self._hiding: HiddenModeGate = HiddenModeGate(env, config, people, self.host, changes, reach.memory)
         self._neighbours = people.view.neighbours
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
-        self._last_reach = config.config.reach
+        self._last_reach_setting = config.config.reach
         self._uses_mdns, self._discovery_lock = config.config.mdns, asyncio.Lock()
-        ways = {Kind.PERSON: PersonAcceptance(people)}
-        self.joining = Joining(
-            env, people, channel, self.introducers, changes, ways, self.directory, discovery_timer
+        acceptances = {Kind.PERSON: PersonAcceptance(people)}
+        self.joining = Joiner(
+            env, people, channel, self.introducers, changes, acceptances, self.directory, discovery_timer
         )
-        self.seats = SeatRequests(env, channel)
-        self.joins = Joins(env, people, self.joining)
+        self.seats = MembershipRequests(env, channel)
+        self.joins = JoinService(env, people, self.joining)
         self.mailboxes = Mailboxes(
             MailboxDependencies(
                 env,
@@ -198,19 +211,19 @@ class NetworkWing:
         social.circles = NamedCircles(
             env,
             people,
-            compare=self._compare,
-            tell_admins=self.seats.tell,
+            compare=self._exchange_changes,
+            tell_admins=self.seats.notify_admins,
             ask_for_copies=self.receipts.retry_now,
-            take_unread=self.mailboxes.take_unread,
-            clock_warnings=self.clocks.refusals,
+            take_unread=self.mailboxes.ingest_unread,
+            clock_warnings=self.clocks.refusal_warnings,
         )
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
         self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes)
-        sync.received.add(self._received)
-        people.changed.add(self._people_changed)
+        sync.received.add(self._on_records_received)
+        people.changed.add(self._on_people_changed)
         social.roles = Roles(env, people, social.circles)
-        storage.config_changed.add(self._config_changed)
+        storage.config_changed.add(self._on_config_changed)
         self.loops: dict[str, Loop] = {
             "sync": self.sync.run,
             "leads": self.leads.run,
@@ -226,11 +239,11 @@ class NetworkWing:
             "seats": self.seats.run,
             "own state": self.exchange.run,
             "redate": self.redating.run,
-            "lookout": partial(discovery_timer.run, self._search, self._expects_guests),
-            "listen": self._await_address,
-            "watch": self._watch,
-            "maintain": self._keep_maintaining,
-            "mdns": self._discover,
+            "lookout": partial(discovery_timer.run, self._search_for_peers, self._expects_guests),
+            "listen": self._listen_when_possible,
+            "watch": self._watch_network,
+            "maintain": self._run_maintenance,
+            "mdns": self._restart_discovery,
         }
 
     async def disconnect(self) -> None:
@@ -252,18 +265,18 @@ class NetworkWing:
         self.sync.announce(records)
         self.recovery_writer.published(records)
         if self._env.store.pause.is_on:
-            self.late_writes.begin(
-                self._social.people.release_keys([one for one in records if one.kind != "grant"])
+            self.background_writes.begin(
+                self._social.people.release_keys([record for record in records if record.kind != "grant"])
             )
 
-    def note_leftover(self) -> None:
-        self._leftovers += 1
-        if self._leftovers % _DISCARDS_PER_COLLECTION == 0:
+    def count_discarded_object(self) -> None:
+        self._discard_count += 1
+        if self._discard_count % _DISCARDS_PER_COLLECTION == 0:
             asyncio.get_running_loop().run_in_executor(None, release_free_memory)
 
     async def maintain(self) -> None:
         """Do the work that is due every few minutes."""
-        await self.candidates.learn()
+        await self.candidates.update_stored_authors()
         await self.choose_neighbours()
         await self._social.recovery.end_when_due()
         await self.retention.maintain()
@@ -271,22 +284,22 @@ class NetworkWing:
 
     async def choose_neighbours(self) -> None:
         """Tell the dialer whose machines this one needs."""
-        await self.changes.note_disputes()
-        self.dialer.people_changed(self._social.people.view.neighbours | self.changes.uninformed)
+        await self.changes.update_disputes()
+        self.dialer.on_people_changed(self._social.people.view.neighbours | self.changes.uninformed_members)
 
-    async def _compare(self, circle: str) -> set[AuthorId]:
+    async def _exchange_changes(self, circle: str) -> set[AuthorId]:
         """Exchange a circle's changes in all ways, and return the connected members who took part."""
-        reached, _ = await asyncio.gather(self.changes.compare(circle), self.mailboxes.flush(circle))
-        return reached
+        members, _ = await asyncio.gather(self.changes.compare(circle), self.mailboxes.flush(circle))
+        return members
 
-    async def _keep_maintaining(self) -> None:
+    async def _run_maintenance(self) -> None:
         while True:
             await asyncio.sleep(MAINTENANCE_SECONDS)
             await self.maintain()
 
-    def _search(self) -> None:
-        self.discovery.ask(self.dialer.settled_instances())
-        if self._discovery_timer.is_waiting:
+    def _search_for_peers(self) -> None:
+        self.discovery.send_query(self.dialer.settled_instances())
+        if self._discovery_timer.is_user_waiting:
             self.dialer.retry_now()
         self.joining.retry_unanswered()
 
@@ -295,44 +308,44 @@ class NetworkWing:
         is_joining = bool(self.joining.open_attempts())
         return is_joining or (self._uses_mdns and await self._hiding.expects_guests())
 
-    async def _await_address(self) -> None:
-        while absent := self.channel.absent:
+    async def _listen_when_possible(self) -> None:
+        while address := self.channel.pending_address:
             await asyncio.sleep(POLL_SECONDS)
-            with suppress(AddressAbsent):
-                await self.channel.listen(absent)
-                await self._moved("listening")
+            with suppress(AddressUnavailable):
+                await self.channel.listen(address)
+                await self._on_network_changed("listening")
 
-    async def _watch(self) -> None:
+    async def _watch_network(self) -> None:
         """Reconnect after the machine slept, or has other addresses."""
         watch = NetworkWatch(
-            wall=lambda: self._env.now() / 1000,
-            monotonic=self._env.monotonic,
-            addresses=discovery_addresses,
-            changed=self._moved,
-            events=system.address_events,
+            wall_clock=lambda: self._env.now() / 1000,
+            monotonic_clock=self._env.monotonic,
+            list_addresses=discovery_addresses,
+            on_change=self._on_network_changed,
+            open_event_socket=system.address_events,
         )
         await watch.run()
 
-    async def _moved(self, reason: str) -> None:
+    async def _on_network_changed(self, reason: str) -> None:
         log.event("network.changed", reason=reason)
-        self.note_leftover()
+        self.count_discarded_object()
         if self.clocks.has_jumped():
             # Both ends of a connection remember the old time, and vouches count by the clock.
             self.sync.reconnect()
             await self._social.people.circles_changed(())
         # Connections may have died without a word. A peer that does not answer is dialled again.
-        self.channel.check_all()
-        self.port_mapper.look_again()
+        self.channel.check_connections()
+        self.port_mapper.refresh()
         self._discovery_timer.renew()
         self.dialer.retry_all(has_moved=True)
         self.joining.retry_all()
-        await self._discover()
+        await self._restart_discovery()
         self.mailboxes.retry_now()
-        await self.reach.network_changed()
+        await self.reach.on_network_changed()
 
-    async def _discover(self) -> None:
+    async def _restart_discovery(self) -> None:
         """Begin to look for peers by mDNS, or do so afresh. Without mDNS, only note the network."""
-        if self.channel.absent:
+        if self.channel.pending_address:
             return
         async with self._discovery_lock:
             config = self._config.config
@@ -343,70 +356,70 @@ class NetworkWing:
             else:
                 await self.discovery.read_interfaces(config.listen.host)
 
-    async def _close_strangers(self, *, dialled_too: bool) -> None:
+    async def _disconnect_strangers(self, *, include_dialled: bool) -> None:
         """End the connections that a hidden machine refuses. It dials strangers only at the user's wish."""
-        known, self._neighbours = self._neighbours, self._social.people.view.neighbours
+        previous_neighbours, self._neighbours = self._neighbours, self._social.people.view.neighbours
         for connection in list(self.channel.connections.values()):
-            stays = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
-            is_due = dialled_too or not stays or connection.peer.author in known
-            if is_due and self._hiding.shuts_out(connection.peer.author):
-                await connection.close(CloseCode.BLOCKED, HIDDEN)
+            is_exempt = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
+            may_close = include_dialled or not is_exempt or connection.peer.author in previous_neighbours
+            if may_close and self._hiding.is_shut_out(connection.peer.author):
+                await connection.close(CloseCode.BLOCKED, HIDDEN_REASON)
 
-    async def _received(self, taken: IngestResult, _: object) -> None:
-        self.fetcher.records_came(taken.added)
-        if await self._social.recovery.arrived(taken.added):
+    async def _on_records_received(self, result: IngestResult, _: object) -> None:
+        self.fetcher.on_records_received(result.added)
+        if await self._social.recovery.arrived(result.added):
             await self._social.people.changed.tell()
 
-    async def _people_changed(self) -> None:
-        await self.sync.people_changed()
+    async def _on_people_changed(self) -> None:
+        await self.sync.on_people_changed()
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
         self._discovery_timer.wake.set()  # Another admin may have made a link.
         await self.choose_neighbours()
-        await self._close_strangers(dialled_too=False)
-        await self.reach.consent_changed()
-        await self.port_mapper.need_changed()
+        await self._disconnect_strangers(include_dialled=False)
+        await self.reach.on_consent_changed()
+        await self.port_mapper.recheck_need()
 
-    async def _own_state_changed(self, topics: set[str]) -> None:
+    async def _on_own_state_changed(self, topics: set[str]) -> None:
         """Pass on a change of the state that the user's devices share."""
         if topics != {ADDRESS}:
             await self._social.people.refresh()
             await self._social.people.changed.tell()
         if ADDRESS in topics:
-            await self.directory.recall()
+            await self.directory.load_saved_peers()
 
-    async def _config_changed(self, config: Config) -> None:
+    async def _on_config_changed(self, config: Config) -> None:
         if config.hidden != self._was_hidden:
             self._was_hidden = config.hidden
-            await self._close_strangers(dialled_too=True)
-            await self._discover()
+            await self._disconnect_strangers(include_dialled=True)
+            await self._restart_discovery()
             self.dialer.retry_all()
-        if config.reach != self._last_reach:
-            self._last_reach = config.reach
-            await self.directory.recall()
-        await self.sync.use_room()
-        await self.sync.fit_leads()
-        await self.reach.consent_changed()
+        if config.reach != self._last_reach_setting:
+            self._last_reach_setting = config.reach
+            await self.directory.load_saved_peers()
+        await self.sync.use_freed_space()
+        await self.sync.enforce_lead_quota()
+        await self.reach.on_consent_changed()
 
 
-def _write_failed(error: BaseException) -> None:
+def _log_write_failure(error: BaseException) -> None:
     if isinstance(error, RuntimeError):  # the store is closed
         log.event("daemon.late_write")
     else:
         log.failure("daemon.write_failed", error)
 
 
-async def _channel(storage: StorageWing) -> Network:
+async def _create_channel(storage: StorageWing) -> Network:
     """Make the channel, which shows the device's own record to peers."""
     env = storage.env
     cid = await env.store.read(lambda db: device_record(db, env.keys.device))
-    held = None if cid is None else await env.store.read(lambda db: get(db, cid))
-    if held is None:
+    stored = None if cid is None else await env.store.read(lambda db: get(db, cid))
+    if stored is None:
         raise RuntimeError("the device's own record is not in the store")
     return Network(
         author=env.keys.author,
         device_key=env.keys.device_key,
-        device_record=held.record.block,
+        device_record=stored.record.block,
         agent=AGENT,
         random_bytes=env.random_bytes,
         clock=env.monotonic,

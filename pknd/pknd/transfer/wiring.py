@@ -56,7 +56,7 @@ class TransferWing:
         bundles = BundleImport(
             env,
             people,
-            take=network.sync.take_packed,
+            take=network.sync.ingest_bundle,
             has_room=network.retention.has_room,
         )
         self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher))

@@ -175,7 +175,7 @@ async def test_a_removal_warns_of_contents_that_have_not_arrived(tmp_path: Path)
         [held] = laptop.env.store.read_now(lambda db: of_kind(db, "note", me))
     async with desk.running() as a:
         assert "content" not in str((await remove(desk, laptop, dry_run=True)).warnings)
-        await a.network.sync.take_packed([held.record.block], me)
+        await a.network.sync.ingest_bundle([held.record.block], me)
         assert "lacks the content of 1 " in str((await remove(desk, laptop, dry_run=True)).warnings)
 
 
@@ -280,7 +280,7 @@ async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
         me = desk.env.keys.author
         removal = desk.env.store.read_now(lambda db: list(of_kind(db, "retraction", me)))
     async with laptop.running() as removed:
-        await removed.network.sync.take_packed([one.record.block for one in removal], me)
+        await removed.network.sync.ingest_bundle([one.record.block for one in removal], me)
         await settle()
         assert knows_of_removal(laptop, laptop)
         assert (await removed.faces.report.status()).removed

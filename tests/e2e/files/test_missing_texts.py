@@ -46,7 +46,7 @@ async def hand_over(person: Inside, *, texts: bool = False, trusted: bool = True
         for text in map(str, range(TEXTS))
     }
     blocks = [author.party.device_record, *(note.block for note in notes.values())]
-    await person.daemon.network.sync.take_packed(blocks, author.party.author)
+    await person.daemon.network.sync.ingest_bundle(blocks, author.party.author)
     if texts:
         payloads = {note.id: text.encode() for text, note in notes.items()}
         await store.write(lambda db: put_payloads(db, store.files, payloads))

@@ -15,7 +15,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
-from pknd.network.sync.intake import Checked, Intake
+from pknd.network.sync.intake import CheckedBatch, Intake
 from tests.support.inside import Inside
 from tests.support.links import dial, in_step
 from tests.support.settling import settle
@@ -40,7 +40,7 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
     came: list[Record] = []
     check = Intake.check
 
-    async def noted(intake: Intake, blocks: Sequence[bytes], *rules: Callable[..., bool]) -> Checked:
+    async def noted(intake: Intake, blocks: Sequence[bytes], *rules: Callable[..., bool]) -> CheckedBatch:
         came.extend(map(decode_record, blocks))
         return await check(intake, blocks, *rules)
 

@@ -14,7 +14,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
-from pknd.network.peers.clocks import Clocks
+from pknd.network.peers.clocks import ClockMonitor
 from tests.support.inside import Inside
 from tests.support.machines import befriend, meet, readable, write
 from tests.support.office import open_office
@@ -44,14 +44,16 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         )
         assert private.warnings == ()
         await settle()
-        assert there.network.clocks.off_ms() is not None
-        assert (here.network.clocks.off_ms() or 0) * off > 0 > (there.network.clocks.off_ms() or 0) * off
+        assert there.network.clocks.offset_ms() is not None
+        assert (
+            (here.network.clocks.offset_ms() or 0) * off > 0 > (there.network.clocks.offset_ms() or 0) * off
+        )
         for daemon, other in ((here, right), (there, wrong)):
             assert list(daemon.network.channel.connections) == [other.env.keys.device]
-            assert daemon.network.ban_list.refusal(other.env.keys.device) is None
+            assert daemon.network.ban_list.ban_reason(other.env.keys.device) is None
         # The clock is set right: what was written before is not hidden, and there is nothing left to tell.
         wrong.offset = 0
-        assert here.network.clocks.off_ms() is None
+        assert here.network.clocks.offset_ms() is None
         listed = await here.library.items.listed(ListFilter())
         assert {item.title for item in listed.items} == {"Tides", "Diary"}
 
@@ -144,8 +146,8 @@ async def test_the_repair_begins_when_a_slow_peer_shows_its_clock(
     def late(show: Callable[..., None]) -> Callable[..., object]:
         return lambda *arguments: asyncio.get_running_loop().call_later(5, show, *arguments)
 
-    for name in ("told", "compared"):
-        monkeypatch.setattr(Clocks, name, late(getattr(Clocks, name)))
+    for name in ("record_time", "record_comparison_hour"):
+        monkeypatch.setattr(ClockMonitor, name, late(getattr(ClockMonitor, name)))
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running(), bruno.running():
         bruno.offset = YEAR

@@ -102,8 +102,8 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
             assert await listed_titles(a) == await listed_titles(b) == published
             assert [*a.network.channel.connections.values()] == [at_ann]
             await at_ann.close(CloseCode.GOING_AWAY, "once more")
-            await at_ann.wait_over()
-            await at_ben.wait_over()
+            await at_ann.wait_closed()
+            await at_ben.wait_closed()
 
 
 @pytest.mark.needs("root")

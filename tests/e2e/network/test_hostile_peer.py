@@ -79,7 +79,7 @@ def holding(party: Party, after: Connection | None = None) -> None:
     async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Have):
             if after is not None:
-                await after.wait_over()
+                await after.wait_closed()
             yield m.Holds(bytes(cid in party.blocks for cid in message.cids))
         else:
             yield m.Unsupported(type(message).__name__.lower())
@@ -119,7 +119,7 @@ def known(daemon: Inside) -> set[bytes]:
 async def told(link: Connection) -> CloseCode:
     """Why the daemon ended the connection."""
     async with asyncio.timeout(DEADLINE_SECONDS):
-        await link.wait_over()
+        await link.wait_closed()
     assert link.ended is not None
     assert link.ended.by_peer
     return link.ended.code
@@ -309,7 +309,7 @@ async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_noth
     chunks = [bytes([number]) * BLOCK_BYTES for number in range(2)] + [b"the end"]
     root, manifests = build_tree([ManifestEntry(raw_cid(chunk), len(chunk)) for chunk in chunks])
     blocks = dict(manifests) | {raw_cid(chunk): chunk for chunk in chunks}
-    give = _Handlers.block
+    give = _Handlers.read_block
 
     async def in_order(handlers: _Handlers, link: Connection, cid: Cid) -> bytes | None:
         # Two chunks travel at once, and the false one must not overtake the first.
@@ -317,7 +317,7 @@ async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_noth
             await until("the first chunk", lambda: (raw_cid(chunks[0]),) in kept(daemon))
         return await give(handlers, link, cid)
 
-    monkeypatch.setattr(_Handlers, "block", in_order)
+    monkeypatch.setattr(_Handlers, "read_block", in_order)
     async with meeting(tmp_path) as (daemon, mallory, witness):
         link = await introduced(mallory, daemon)
         size = sum(map(len, chunks))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.network.port_mapping.mapper import NOT_ASKED, REFUSED
+from pknd.network.port_mapping.mapper import PROBLEM_NOT_ASKED, PROBLEM_REFUSED
 from tests.support.harness import running, wait_for
 from tests.support.lan import Host, HostNode, ip, local_network
 
@@ -86,7 +86,7 @@ def test_the_port_is_open_while_the_daemon_runs(method: str, tmp_path: Path) -> 
     with household(tmp_path, method) as (router, machine, _, outside):
         ann, ben = HostNode("Ann", tmp_path, machine), HostNode("Ben", tmp_path, outside)
         with running(ann, ben):
-            wait_for_log(ann, NOT_ASKED)
+            wait_for_log(ann, PROBLEM_NOT_ASKED)
             assert forwarded(router) == 0
             first = ann.pkn("invite")
             assert f"{OUTER}:7867" in first["addresses"] and "port 7867" in first["open_port"]
@@ -121,6 +121,6 @@ def test_a_refusal_is_told(tmp_path: Path) -> None:
         ann = HostNode("Ann", tmp_path, machine)
         with running(ann):
             ann.pkn("circle", "new", "team")
-            wait_for_log(ann, REFUSED)
-            assert REFUSED in ann.pkn("status")["reach"]["summary"]
+            wait_for_log(ann, PROBLEM_REFUSED)
+            assert PROBLEM_REFUSED in ann.pkn("status")["reach"]["summary"]
             assert forwarded(router) == 0

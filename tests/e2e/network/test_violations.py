@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.daemon import Daemon
-from pknd.network.peers.ban_list import FIRST_REFUSAL_MS
+from pknd.network.peers.ban_list import FIRST_BAN_MS
 from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.settling import settle
@@ -41,7 +41,7 @@ async def test_a_violation_is_remembered_across_a_restart_and_forgotten_in_time(
             await honest.party.network.dial("127.0.0.1", daemon.network.channel.port)
         async with ann.running() as daemon:
             assert "broke the protocol" in await refusal(liar, daemon)
-            ann.offset = FIRST_REFUSAL_MS
+            ann.offset = FIRST_BAN_MS
             link = await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
             assert link.peer.device == ann.env.keys.device
     finally:

@@ -11,8 +11,8 @@ from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
-from pknd.network.peers.discovery_timer import WAITING_SECONDS
-from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
+from pknd.network.peers.discovery_timer import USER_WAIT_SECONDS
+from pknd.network.peers.mdns import SERVICE_TYPE, FoundInstance, blinded_id
 from tests.support import inside_node
 from tests.support.harness import running
 from tests.support.inside import Inside
@@ -54,9 +54,9 @@ async def test_a_waiting_guest_asks_her_other_peers_ever_more_rarely(tmp_path, m
 @pytest.mark.parametrize(("command", "hurries"), [("doctor", False), ("status", False), ("peers", True)])
 def test_only_a_look_at_the_peer_list_hurries_the_search(tmp_path: Path, command: str, hurries: bool) -> None:
     with running(node := InsideNode("Anna", tmp_path)):
-        inside_node.settle(seconds=WAITING_SECONDS + 1)
+        inside_node.settle(seconds=USER_WAIT_SECONDS + 1)
         assert node.run(command).stdout or hurries
-        assert node.inside.daemon.network._discovery_timer.is_waiting == hurries
+        assert node.inside.daemon.network._discovery_timer.is_user_waiting == hurries
 
 
 async def test_the_browser_says_why_a_teams_link_leads_nowhere(tmp_path, browser, anna):
@@ -79,9 +79,9 @@ async def test_the_browser_lists_addresses_and_a_friend_is_a_fault_only_if_she_i
         await anna.daemon.social.people.trust(peer.author, petname="Bruno")
     await settle()
     device = DeviceId(bytes.fromhex(peer.device))
-    friend = FoundInstance(f"b.{SERVICE}", ("127.0.0.1",), port, blinded_id(device, "b"))
-    network.dialer.seen(friend)
-    network.dialer.seen(FoundInstance(f"s.{SERVICE}", ("127.0.0.2",), port, bytes(8)))
+    friend = FoundInstance(f"b.{SERVICE_TYPE}", ("127.0.0.1",), port, blinded_id(device, "b"))
+    network.dialer.on_announcement(friend)
+    network.dialer.on_announcement(FoundInstance(f"s.{SERVICE_TYPE}", ("127.0.0.2",), port, bytes(8)))
     await settle()
     text = " ".join(part_of((await browser.get("/machine"))[1], "main").text_content().split())
     assert "Nearby, but not reached" in text and "An unknown computer was seen nearby" in text
@@ -90,5 +90,5 @@ async def test_the_browser_lists_addresses_and_a_friend_is_a_fault_only_if_she_i
     )
     assert "connection refused. Start pkn there" in text
     assert not any(alert.next for alert in await network.directory.alerts())
-    network.dialer.seen(friend)
+    network.dialer.on_announcement(friend)
     assert [alert.code for alert in await network.directory.alerts() if alert.next] == ["blocked-neighbour"]

@@ -55,7 +55,7 @@ async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_r
     async with anna.running() as a:
 
         async def take(records: Sequence[Record]) -> None:
-            await a.network.sync.take_packed([one.block for one in records], bruno.author)
+            await a.network.sync.ingest_bundle([one.block for one in records], bruno.author)
 
         await anna.config.set("max_disk", "16MiB")
         await a.social.people.trust(did_key(bruno.author), petname="Bruno")
@@ -112,13 +112,13 @@ async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_tru
         await anna.config.set("max_disk", "16MiB")
         await meet(anna, bruno)
         await settle()
-        assert a.network.sync.shares.paused and not a.network.sync.progress().known
+        assert a.network.sync.shares.paused_authors and not a.network.sync.progress().known
         connection = a.network.sync.peers()[keys.device]
         await note(anna, "Still heard", "public")
         await settle()
         assert titles(bruno) == {"Still heard"}
         assert held(anna, keys.author)["retraction"] <= SMALL_CAP_BYTES
-        assert a.network.sync.records(keys.device)[0] < many + 100
+        assert a.network.sync.record_counts(keys.device)[0] < many + 100
 
         await anna.config.unset("max_disk")
         await a.social.people.trust(key(bruno), petname="Bruno")
@@ -140,9 +140,9 @@ async def test_a_former_friends_flood_displaces_none_of_his_earlier_work(tmp_pat
     async with anna.running() as a:
         await anna.config.set("max_disk", "20MiB")
         await a.social.people.trust(did_key(bruno.author), petname="Bruno")
-        await a.network.sync.take_packed([bruno.device_record().block, early.block], bruno.author)
+        await a.network.sync.ingest_bundle([bruno.device_record().block, early.block], bruno.author)
         await a.social.people.untrust("Bruno")
-        await a.network.sync.take_packed(flood, bruno.author)
+        await a.network.sync.ingest_bundle(flood, bruno.author)
         assert held(anna, bruno.author)["note"] <= 2 * 2**20
         assert rows(anna, "SELECT 1 FROM record WHERE id = ?", early.id)
 
@@ -168,7 +168,7 @@ async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: i
         bruno.pass_time(days * DAY)
         if not days:
             await anna.config.unset("max_disk")
-        await a.network.sync.people_changed()
+        await a.network.sync.on_people_changed()
         await settle()
         assert titles(anna) == {"Late"}
         assert await is_told() == bool(days)

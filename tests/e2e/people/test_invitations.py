@@ -50,11 +50,11 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
         friend, other = (b, c) if isinstance(answers[0], Joining) else (c, b)
         assert await trust(a, friend) is await trust(friend, a) is Trust.TRUSTED
         assert await trust(a, other) is await trust(other, a) is Trust.NONE
-        assert (await other.network.joins.joins()).joins == ()
+        assert (await other.network.joins.list_joins()).joins == ()
         [told] = (await a.finding.news.news(limit=9, bundled=True)).joined
         assert (told.id, told.inviter) == (did_key(friend.social.people.view.me), False)
         assert (await friend.finding.news.news(limit=9, bundled=True)).joined == ()
-        [used] = (await a.network.invitations.invitations()).invitations
+        [used] = (await a.network.invitations.list_invitations()).invitations
         assert (used.state, used.person) == (InvitationState.USED, did_key(friend.social.people.view.me))
 
         # The answer to a guest is lost. The next try brings them together, also after the expiry.
@@ -83,7 +83,7 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
         with pytest.raises(DomainError, match="has expired"):
             await b.network.joins.join(JoinRequest(text))
         anna.offset = 0
-        number = (await a.network.invitations.invitations()).invitations[-1].number
+        number = (await a.network.invitations.list_invitations()).invitations[-1].number
         assert (await a.network.invitations.remove(number)).invitation == text
         with pytest.raises(DomainError, match="removed"):
             await b.network.joins.join(JoinRequest(text))
@@ -108,7 +108,7 @@ async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_pa
     async with bruno.running() as b, anna.running() as a:
         await settle()
         assert b.social.people.view.trusted and a.social.people.view.trusted
-        assert (await b.network.joins.joins()).joins == ()
+        assert (await b.network.joins.list_joins()).joins == ()
         [told] = (await b.finding.news.news(limit=9, bundled=True)).joined
         assert (told.name, told.inviter) == ("Anna", True)
 
@@ -122,15 +122,15 @@ async def test_a_second_join_waits_for_the_try_that_is_under_way(tmp_path: Path)
     async with bruno.running() as b:
         assert (await b.network.joins.join(request)).state is JoinState.TRYING
         [attempt] = b.network.joining.attempts.values()
-        attempt.due += 3600
+        attempt.next_try_at += 3600
         async with anna.running():
             busy = asyncio.create_task(anna.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))
             try:
                 b.network.joining.retry_all()
-                await until("the next try", lambda: attempt.trying and bool(b.network.channel.connections))
-                attempt.again = False
+                await until("the next try", lambda: attempt.is_trying and bool(b.network.channel.connections))
+                attempt.skips_backoff = False
                 second = asyncio.create_task(b.network.joins.join(request))
-                await until("the second join", lambda: attempt.again)
+                await until("the second join", lambda: attempt.skips_backoff)
             finally:
                 disk_is_free.set()
             assert (await second).state is JoinState.JOINED

@@ -87,11 +87,11 @@ async def test_a_letter_a_bundle_and_a_commented_item_stay_and_a_passer_by_goes(
                 assert title in titles(anna)
             if title == "Commented":
                 await a.library.remarks.comment(item, CommentRequest("Good."))
-        await a.network.sync.take_packed(
+        await a.network.sync.ingest_bundle(
             [packer.device_record().block, packer.note("Packed").block], packer.author
         )
         await settle()
-        assert not a.network.channel.authors()
+        assert not a.network.channel.connected_authors()
         for days in (31, 366):
             await keep_up(anna, days)
             await settle()
@@ -107,10 +107,10 @@ async def test_a_former_friend_is_not_cut_down_to_a_strangers_quota(
     notes = [bruno.note(f"Note {number}").block for number in range(quota + 10)]
     async with anna.running() as a:
         await a.social.people.trust(did_key(bruno.author), petname=None)
-        await a.network.sync.take_packed([bruno.device_record().block, *notes[1:]], bruno.author)
+        await a.network.sync.ingest_bundle([bruno.device_record().block, *notes[1:]], bruno.author)
         await a.social.people.untrust(did_key(bruno.author))
         await keep_up(anna, 366)
-        await a.network.sync.take_packed(notes[:1], bruno.author)
+        await a.network.sync.ingest_bundle(notes[:1], bruno.author)
         assert rows(anna, "SELECT count(*) FROM document") == {(len(notes),)}
 
 
@@ -125,7 +125,9 @@ async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
         for days, states in ((31, ["expired", "open"]), (366, ["open"])):
             anna.offset = days * DAY
             await a.network.invitations.invite(InviteRequest())
-            assert [one.state for one in (await a.network.invitations.invitations()).invitations] == states
+            assert [
+                one.state for one in (await a.network.invitations.list_invitations()).invitations
+            ] == states
     await expect_nothing_lost(anna)
 
 

@@ -13,7 +13,7 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, dag_cbor_cid, did_key, raw_cid
 from pkn_protocol.records.payload import BLOCK_BYTES
-from pknd.network.channel.blocks import token_text
+from pknd.network.channel.blocks import encode_token
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.tls import client_context
 from tests.support.inside import Inside
@@ -35,7 +35,7 @@ async def asked_over_http(http: aiohttp.ClientSession, link: Connection, cid: Ci
     port = link.remote[1] if link.outbound else link.peer.port
     async with http.get(
         f"https://{link.remote[0]}:{port}/v1/blocks/{cid_text(cid)}",
-        headers={"Authorization": f"Bearer {token_text(link.peer.token)}"},
+        headers={"Authorization": f"Bearer {encode_token(link.peer.token)}"},
         ssl=client_context(),
     ) as response:
         headers = {name: text for name, text in response.headers.items() if name != "Date"}
@@ -95,7 +95,7 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
         # They part and meet again: all that there is now is compared.
         for link in (to_ann, to_ben):
             await link.close(CloseCode.GOING_AWAY, "until later")
-            await link.wait_over()
+            await link.wait_closed()
         for other in (a, b):
             await dial(c, other)
         await in_step(c, peers=2)

@@ -39,7 +39,7 @@ def fetched(asker, holder, item, payload):
     cid, run = parse_cid(item), Background.current().run
     fetches = m.Fetch((cid,), devices=True), m.Fetch((cid,), through=m.Through(cid))
     given = [run(connection.request(one, timeout_s=30)) != m.Records((), (cid,)) for one in fetches]
-    return [*given, bool(run(connection.fetch_block(parse_cid(payload), most_bytes=2**20)))]
+    return [*given, bool(run(connection.fetch_block(parse_cid(payload), max_bytes=2**20)))]
 
 
 def test_a_long_text_and_its_picture_come_through_two_friends(chain, tmp_path):

@@ -15,8 +15,8 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key, raw_cid
 from pkn_protocol.records.model import Payload, Record
 from pknd.daemon import Daemon
-from pknd.network.contents.fetcher import BACKGROUND_EVERY_S
-from pknd.network.contents.withheld_texts import ROUNDS
+from pknd.network.contents.fetcher import BACKGROUND_INTERVAL_S
+from pknd.network.contents.withheld_texts import STRIKE_LIMIT
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get
 from tests.support.inside import Inside, until
@@ -27,7 +27,7 @@ from tests.support.settling import settle
 pytestmark = pytest.mark.slow
 
 TEXT = "turbulence turbulence, said twice"
-ALL_ROUNDS_S = ROUNDS * BACKGROUND_EVERY_S
+ALL_ROUNDS_S = STRIKE_LIMIT * BACKGROUND_INTERVAL_S
 
 
 async def found(daemon: Daemon) -> list[tuple[str, float]]:
@@ -62,9 +62,9 @@ async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(
         await phone.party.until(lambda: link in phone.party.heard.wanting)
         blocks = laptop.party.device_record, note.block
         await link.send(m.Push(phone.hash_for(link), blocks))
-        await settle(3 * ROUNDS * BACKGROUND_EVERY_S)
+        await settle(3 * STRIKE_LIMIT * BACKGROUND_INTERVAL_S)
         for other in (phone, friend):
-            assert other.party.heard.blocks.count(payload.cid) > 3 * ROUNDS
+            assert other.party.heard.blocks.count(payload.cid) > 3 * STRIKE_LIMIT
         assert await found(daemon) == [("Claimed", 1.0), ("Here", 1.0)]
         async with linked(laptop, daemon):
             await settle(ALL_ROUNDS_S)
@@ -82,7 +82,7 @@ async def test_that_a_device_gives_no_blocks_to_anybody_is_nothing_against_a_tex
         await trusted_beside_an_own_note(daemon, author)
         await author.push(link, [note])
         await settle(ALL_ROUNDS_S)
-        assert friend.party.heard.blocks.count(payload.cid) > ROUNDS
+        assert friend.party.heard.blocks.count(payload.cid) > STRIKE_LIMIT
         assert not author.party.heard.blocks
         assert await found(daemon) == [("Claimed", 1.0), ("Here", 1.0)]
 
@@ -121,8 +121,8 @@ async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetch
 async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.network.contents.fetcher._BACKGROUND_PATIENCE_S", 10_000.0)
-    monkeypatch.setattr("pknd.network.contents.fetcher._SHORT_PATIENCE_S", 0.2)
+    monkeypatch.setattr("pknd.network.contents.fetcher._BACKGROUND_WAIT_S", 10_000.0)
+    monkeypatch.setattr("pknd.network.contents.fetcher._SHORT_WAIT_S", 0.2)
     ann, liar, friend = Inside("Ann", tmp_path), Liar("liar"), Liar("friend")
     honest = friend.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=friend.text(TEXT))
     stalled = [Payload("text/plain", 9, raw_cid(bytes([number]))) for number in range(8)]

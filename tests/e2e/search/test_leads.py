@@ -277,9 +277,9 @@ def test_a_thousand_invented_people_displace_nobody_and_reach_no_inbox(chain, tm
         assert 0 < size <= 16 * 2**20 // 50
         assert found(anna, "autoclave") == ["Autoclave"]
         assert anna.pkn("status")["news"] == news and listed(anna) == ["Headaches"]
-        received = anna.inside.daemon.network.sync.records(mallory.inside.env.keys.device)
+        received = anna.inside.daemon.network.sync.record_counts(mallory.inside.env.keys.device)
         settle(130)
-        assert anna.inside.daemon.network.sync.records(mallory.inside.env.keys.device) == received
+        assert anna.inside.daemon.network.sync.record_counts(mallory.inside.env.keys.device) == received
 
 
 @slow

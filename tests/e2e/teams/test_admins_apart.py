@@ -193,7 +193,7 @@ async def test_a_restore_does_not_bring_a_leaver_back(office: Office, tmp_path: 
     await meet(chiara, bruno)
     await settle()
     assert office.members(chiara) == set()
-    assert not await chiara.env.store.read(chiara.daemon.network.seats._due)
+    assert not await chiara.env.store.read(chiara.daemon.network.seats._circles_to_leave)
     await office.stop(bruno)
     with pytest.raises(DomainError, match="cannot come back"):
         await circles(chiara).join("aero")

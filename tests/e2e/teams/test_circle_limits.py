@@ -45,7 +45,7 @@ async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: 
         [grant] = await bruno.env.store.write(
             lambda db: sign_grants(db, bruno.env, epoch, members, earlier=[], extra={ROSTER_FIELD: roster})
         )
-        assert (await c.network.sync.take_packed([grant.block], grant.author)).added
+        assert (await c.network.sync.ingest_bundle([grant.block], grant.author)).added
         assert not await chiara.env.store.write(lambda db: take_rosters(db, chiara.env, [(grant, [epoch])]))
         await note(anna, "After")
         await settle()
@@ -87,7 +87,7 @@ async def test_removals_of_invented_devices_begin_few_epochs(tmp_path: Path) -> 
     async def epochs_after_removal(person: Person, number: int) -> int:
         device = DeviceId(Person(f"Invented {number}").device.public)
         [record] = removal_records(person.key, device, [], time=anna.now())
-        await a.network.sync.take_packed([record.block], person.author)
+        await a.network.sync.ingest_bundle([record.block], person.author)
         return len(await anna.env.store.read(lambda db: epochs_of(db, anna.env.keys.author, "trusted")))
 
     async with anna.running() as a:

@@ -94,12 +94,14 @@ async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(
             bruno.listen = f"127.0.0.1:{b.network.channel.port}"
             await join(bruno, link)
             await settle()
-            assert a.network.reach.memory.listed
+            assert a.network.reach.memory.shareable_addresses
         async with chiara.running() as c:
             await join(chiara, link)
             await settle()
-            assert c.network.reach.memory.named
-            assert [one.author for one in c.network.reach.memory.named] == [bruno.env.keys.author]
+            assert c.network.reach.memory.received_addresses
+            assert [one.author for one in c.network.reach.memory.received_addresses] == [
+                bruno.env.keys.author
+            ]
             device = bruno.env.keys.device.hex().encode()
             assert device in chiara.env.store.read_now(lambda db: str(REACH.get(db)).encode())
             await write(chiara, "Wings", "aero")
@@ -136,7 +138,7 @@ async def test_a_link_that_is_over_changes_nothing(team: Team, word: str) -> Non
         await join(chiara, link)
     assert "Chiara" not in await members(anna)
     assert not (await chiara.daemon.social.circles.circles()).circles
-    assert not (await chiara.daemon.network.joins.joins()).joins
+    assert not (await chiara.daemon.network.joins.list_joins()).joins
     anna.offset = 0
     assert (await join(chiara, await link_of(anna))).state is JoinState.JOINED
 
@@ -149,7 +151,7 @@ async def test_a_host_who_did_not_make_the_link_admits_by_records_or_is_foreign(
     )
     with pytest.raises(DomainError, match="another person answers"):
         await join(chiara, write_invitation(elsewhere))
-    assert not (await chiara.daemon.network.joins.joins()).joins
+    assert not (await chiara.daemon.network.joins.list_joins()).joins
     assert (await join(chiara, write_invitation(content))).state is JoinState.JOINED
 
 

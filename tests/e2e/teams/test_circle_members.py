@@ -83,7 +83,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         )
         for epoch in (old_key, await key_of(b, "trusted")):
             sealed = seal_record(late, epoch=epoch, key=keys.device_key, nonce=bytes(24))
-            assert list((await a.network.sync.take_packed([sealed.block], keys.author)).refused) == [
+            assert list((await a.network.sync.ingest_bundle([sealed.block], keys.author)).refused) == [
                 "not of this circle"
             ]
         await b.library.items.retract(own)

@@ -177,7 +177,7 @@ async def test_a_reader_dials_a_holder_who_is_no_neighbour(anna: Inside, tmp_pat
         await settle()
         assert titles(bruno) == {"Tunnel"}
         [held] = bruno.env.store.read_now(lambda db: list(of_kind(db, "file")))
-        b.network.dialer.remember(
+        b.network.dialer.add_addresses(
             anna.env.keys.device, [("127.0.0.1", anna.daemon.network.channel.port)], "manual"
         )
         await b.network.channel.drop(anna.env.keys.device, "too many neighbours")

@@ -82,7 +82,7 @@ async def test_only_an_admin_brings_a_former_member_back(tmp_path: Path, is_team
         await circles(anna).add("aero", CircleRequest(("Chiara",)))
         await write(anna, "Later", "aero")
         await settle(seconds=20)
-        assert not (await chiara.daemon.network.joins.joins()).joins
+        assert not (await chiara.daemon.network.joins.list_joins()).joins
         assert readable(chiara) == {"Handbook", "Later"}
         assert await requests(anna) == []
         assert (await circles(chiara).circle("aero")).reader == is_team

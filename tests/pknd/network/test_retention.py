@@ -41,7 +41,9 @@ class Kept:
         self.near: dict[AuthorId, int] = {env.keys.author: 0}
         self.online: frozenset[AuthorId] = frozenset()
         self.max_disk = 2**30
-        self.retention = Retention(env, self, online=lambda: self.online, max_disk=lambda: self.max_disk)
+        self.retention = Retention(
+            env, self, online_authors=lambda: self.online, max_disk=lambda: self.max_disk
+        )
 
     @property
     def view(self) -> PeopleView:
@@ -185,7 +187,7 @@ async def test_what_can_never_fit_is_refused_with_both_figures(kept: Kept) -> No
         await kept.retention.make_room(32 * 2**20)
     assert error.value.code == ErrorCode.NO_ROOM
     with pytest.raises(DomainError, match=r"9\.0 PB; the volume of .* has .* left"):
-        kept.retention.check_own(2**53)
+        kept.retention.check_free_space(2**53)
 
 
 async def test_nothing_is_fetched_unasked_when_it_is_nearly_full(kept: Kept) -> None:

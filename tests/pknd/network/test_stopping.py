@@ -45,5 +45,5 @@ async def test_a_stop_keeps_when_a_connected_peer_was_last_seen(tmp_path):
         anna.offset = HOUR
         stopped = anna.now()
     async with anna.running() as daemon:
-        [peer] = (await daemon.network.directory.peers()).peers
+        [peer] = (await daemon.network.directory.list_peers()).peers
         assert (peer.last_seen or 0) >= stopped

@@ -498,7 +498,7 @@ class Machine:
         posting = writing.plan_posting(shelf, has_turn=has_turn, limit=self._limit.pack_bytes)
         for plan in posting.packs:
             if len(plan.records) * RECORD_BYTES > self.cloud.upload_bytes:
-                if self._limit.narrow(here, plan):
+                if self._limit.lower_limit(here, plan):
                     return self._write(self.shelf(log.circle), has_turn=has_turn)
                 return True
             lacking = set(plan.records) - self.home.records.keys()

@@ -112,8 +112,8 @@ def _daemon(router: Router, to: Services) -> None:
 
     async def shut_down() -> status.Stopping:
         try:
-            waiting = await to.network.deliveries.at_parting()
-            return status.Stopping(True, os.getpid(), waiting, tuple(to.network.mailboxes.troubles()))
+            waiting = await to.network.deliveries.drain_before_shutdown()
+            return status.Stopping(True, os.getpid(), waiting, tuple(to.network.mailboxes.list_problems()))
         finally:
             to.stop()
 
@@ -174,7 +174,7 @@ def _items(router: Router, to: Services) -> None:
 
     async def located(writing: Awaitable[_Written]) -> _Written:
         written = await writing
-        return replace(written, undelivered=await to.network.deliveries.of_record(written.id))
+        return replace(written, undelivered=await to.network.deliveries.status_of_record(written.id))
 
     def publish(asked: items.PublishRequest) -> Awaitable[items.Published]:
         return located(to.library.items.publish(asked))
@@ -359,9 +359,9 @@ def _people(router: Router, to: Services) -> None:
 
 def _network(router: Router, to: Services) -> None:
     bind = router.bind
-    bind(people.PEERS, to.network.directory.peers)
-    bind(people.NETWORK, to.network.directory.network)
-    bind(people.PEER, to.network.directory.peer)
+    bind(people.PEERS, to.network.directory.list_peers)
+    bind(people.NETWORK, to.network.directory.network_status)
+    bind(people.PEER, to.network.directory.find_peer)
     # A user who interrupts `pkn connect` wants the dialling to end.
     router.bind_any(people.CONNECT, to.network.directory.connect, whole=False)
     bind(devices.DEVICES, to.network.devices.devices)
@@ -369,20 +369,20 @@ def _network(router: Router, to: Services) -> None:
     bind(devices.DUPLICATES, to.library.duplicates.duplicates)
     bind(devices.RENAME_DEVICE, lambda ref, asked: to.network.devices.rename_device(ref, asked.name))
     bind(device_removal.REMOVE_DEVICE, to.network.device_removal.remove_device)
-    bind(invitations.INVITATIONS, to.network.invitations.invitations)
+    bind(invitations.INVITATIONS, to.network.invitations.list_invitations)
     bind(invitations.INVITE, to.network.invitations.invite)
     bind(
         invitations.REMOVE_INVITATION,
         lambda ref: to.network.invitations.remove(number_of("an invitation", ref)),
     )
-    bind(invitations.JOINS, to.network.joins.joins)
+    bind(invitations.JOINS, to.network.joins.list_joins)
     bind(invitations.JOIN, to.mailboxes.join)
     bind(mailboxes.MAILBOX, to.mailboxes.mailbox)
     bind(mailboxes.USE_MAILBOX, to.mailboxes.use)
     bind(mailboxes.STOP_MAILBOX, to.mailboxes.stop)
     bind(mailboxes.END_MAILBOX, to.mailboxes.end)
     bind(mailboxes.DECIDE_GUEST, to.mailboxes.decide)
-    bind(deliveries.DELIVER, to.network.deliveries.deliver)
+    bind(deliveries.DELIVER, to.network.deliveries.flush_and_count)
     bind(invitations.GIVE_UP_JOIN, lambda ref: to.network.joins.give_up(number_of("an invitation", ref)))
 
 

@@ -11,7 +11,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 from pknd.faces.control.replies import CLOSE_SECONDS
-from pknd.network.channel.ports import PORT_TAKEN
+from pknd.network.channel.ports import PORT_TAKEN_ERRNOS
 
 _ADDRESS_BYTES = 256 * 1024
 """Room for the longest query in any script, also as a referrer. The search itself refuses a longer one."""
@@ -48,7 +48,7 @@ async def _started(site: web.TCPSite) -> bool:
     try:
         await site.start()
     except OSError as error:
-        if error.errno not in PORT_TAKEN:
+        if error.errno not in PORT_TAKEN_ERRNOS:
             raise DomainError(ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}") from error
         with contextlib.suppress(RuntimeError):
             await site.stop()

@@ -19,7 +19,7 @@ from pknd.finding.copies.records import author_blocks, item_records, state_recor
 from pknd.finding.copies.service import CONTENT_TIMEOUT_SECONDS, MAX_RELAYED_BYTES, Copies
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.links.tables import comment_targets
-from pknd.network.channel.budgets import Bucket
+from pknd.network.channel.budgets import TokenBucket
 from pknd.network.channel.connection import Connection
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -55,7 +55,7 @@ class GoBetween:
         """The hits of the queries that this machine has forwarded."""
         self._env, self._people, self._sync = env, people, sync
         self._fetcher, self._copies, self._charge_bytes = fetcher, copies, charge_bytes
-        self._rate_limits = LRUCache[AuthorId, Bucket](_MAX_ASKERS)
+        self._rate_limits = LRUCache[AuthorId, TokenBucket](_MAX_ASKERS)
 
     async def answer_fetch(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
         asker = connection.peer.author
@@ -63,7 +63,7 @@ class GoBetween:
             yield await self._answer_relayed_fetch(asker, fetch.ids[0], fetch.through)
             return
         amend = partial(self._amend_blocks, asker, fetch.devices)
-        async for part in self._sync.give_records(connection, fetch, amend):
+        async for part in self._sync.answer_fetch(connection, fetch, amend):
             yield part
 
     def _amend_blocks(
@@ -132,8 +132,8 @@ class GoBetween:
     def _admit_request(self, asker: AuthorId) -> bool:
         now = self._env.monotonic()
         return self._rate_limits.setdefault(
-            asker, Bucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
-        ).allows(1, now)
+            asker, TokenBucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
+        ).try_consume(1, now)
 
     async def _fetch_content_for(self, asker: AuthorId, version: StoredRecord, next_hop: m.Through) -> str:
         """Fetch a content for a peer, and return the value of `lacks`."""

@@ -343,7 +343,10 @@ class Copies:
             connection
             for device, connection in self._network.connections.items()
             if (person := connection.peer.author) != asker
-            and (person in preferred or (person in view.neighbours and author in self._sync.held_by(device)))
+            and (
+                person in preferred
+                or (person in view.neighbours and author in self._sync.exchanged_authors(device))
+            )
         ]
         return min(
             candidates,

@@ -133,7 +133,7 @@ class Introductions:
         text = await self._enclosures.read_received_text(note, offer.author)
         if text is None:
             raise DomainError(ErrorCode.RETRACTED, "this offer was withdrawn", "make one of your own")
-        if self._network.joins.check(text).kind is not Kind.CIRCLE:
+        if self._network.joins.check_invitation(text).kind is not Kind.CIRCLE:
             problem = f"this invitation would make you trust {name}, so it is no introduction"
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:

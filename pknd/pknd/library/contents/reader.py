@@ -20,7 +20,7 @@ from pknd.base.services import PayloadContent
 from pknd.library.contents.saved_files import allowed_by, note_saved, note_taken
 from pknd.library.references import find_item
 from pknd.network.contents.fetcher import Fetcher, SharedDownload
-from pknd.network.contents.originals import readopt
+from pknd.network.contents.originals import readopt_own_files
 from pknd.network.contents.read_ahead import ReadAhead
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged, lost_original
@@ -78,7 +78,7 @@ class ContentReader:
 
     def problem(self, held: StoredRecord) -> str:
         """Say why a go-between did not bring an item's content, if one was asked."""
-        return self._fetcher.problems.get(held.record.id, "")
+        return self._fetcher.friend_problems.get(held.record.id, "")
 
     async def need(self, held: StoredRecord, timeout_s: float) -> None:
         """Download an item's content. Raise DomainError if that takes longer than `timeout_s`."""
@@ -117,22 +117,22 @@ class ContentReader:
         await self._look_at_original(held)
         await self._let_go_of_spoiled(held)
         deadline = self._env.monotonic() + timeout_s
-        async with self._fetcher.following(held) as fetching:
+        async with self._fetcher.follow_download(held) as fetching:
             if fetching is None:
                 yield FetchSummary(True, payload.size, payload.size)
                 return
             download = fetching.download
-            while not fetching.is_over and (left := deadline - self._env.monotonic()) > 0:
+            while not fetching.is_done and (left := deadline - self._env.monotonic()) > 0:
                 count = download.changes.count
-                yield Progress(download.done, download.total, item.title)
+                yield Progress(download.done_bytes, download.total_bytes, item.title)
                 await asyncio.wait((fetching.task,), timeout=min(_TELL_EVERY_S, left))
-                if not fetching.is_over:
-                    await _at_most(fetching.changed(count), deadline - self._env.monotonic())
-            if fetching.is_over:
+                if not fetching.is_done:
+                    await _at_most(fetching.wait_for_progress(count), deadline - self._env.monotonic())
+            if fetching.is_done:
                 complete = fetching.result()
             else:
-                fetching.goes_on, complete = True, False  # It continues in the background.
-            yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
+                fetching.keeps_running, complete = True, False  # It continues in the background.
+            yield FetchSummary(complete, payload.size, payload.size if complete else download.done_bytes)
 
     async def _look_at_original(
         self, held: StoredRecord, *, reads_again: bool = True
@@ -140,7 +140,7 @@ class ContentReader:
         """Check that the file from which the user published an item is still there and unchanged."""
         lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         if lost is not None and reads_again:
-            await readopt(self._env.store, (held.rowid,))
+            await readopt_own_files(self._env.store, (held.rowid,))
             lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         # A connected peer may have a copy, so the error is then only returned.
         if lost is not None and not self._online():
@@ -174,15 +174,17 @@ class ContentReader:
         try:
             walk = PayloadWalk(payload, first=begin * BLOCK_BYTES, last=end * BLOCK_BYTES)
             while walk.wanted is not None:
-                async with self._fetcher.following(held) as fetching:
+                async with self._fetcher.follow_download(held) as fetching:
                     async for number, block in self._blocks(walk, ahead, fetching):
                         text = block
                         if payload.key is not None:
                             text = await asyncio.to_thread(opened, payload, number, block)
                         yield text[max(0, first - number * step) : last - number * step]
-                    if walk.wanted is not None and fetching is not None and fetching.is_over:
+                    if walk.wanted is not None and fetching is not None and fetching.is_done:
                         fetching.result()
-                        author_lacks = fetching.download.author_lacks and held.record.author in self._online()
+                        author_lacks = (
+                            fetching.download.is_missing_at_author and held.record.author in self._online()
+                        )
                 if walk.wanted is not None:
                     # Once each: a disk may spoil whatever is written to it.
                     if walk.wanted.cid in let_go or not await self._let_go_of_spoiled(held):
@@ -219,10 +221,10 @@ class ContentReader:
     ) -> AsyncGenerator[tuple[int, bytes], None]:
         """Yield the numbered data blocks of an item's content as they become available."""
         while (wanted := walk.wanted) is not None:
-            over = fetching is None or fetching.is_over
+            over = fetching is None or fetching.is_done
             count = 0 if fetching is None else fetching.download.changes.count
             try:
-                block = await ahead.block(wanted.cid)
+                block = await ahead.read_block(wanted.cid)
             except OriginalChanged:
                 if fetching is None:
                     raise
@@ -230,8 +232,8 @@ class ContentReader:
             if block is None:
                 if fetching is None or over:
                     return
-                fetching.download.read_at(wanted.offset)
-                await fetching.changed(count)
+                fetching.download.prioritise_from(wanted.offset)
+                await fetching.wait_for_progress(count)
                 continue
             check_length(wanted, len(block))
             if wanted.level:
@@ -239,7 +241,7 @@ class ContentReader:
                 continue
             walk.pass_over()
             if (following := walk.wanted) is not None and following.level == 0:
-                ahead.begin(following.cid)
+                ahead.prefetch(following.cid)
             yield wanted.offset // BLOCK_BYTES, block
 
 

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk
 from pknd.library.references import find_item
-from pknd.network.contents.originals import readopt
+from pknd.network.contents.originals import readopt_own_files
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import blocks_used, get_block, is_complete
 from pknd.storage.store.contents.originals import OriginalChanged, lost_original
@@ -37,7 +37,7 @@ class Verifier:
         bad: list[BadThing] = []
         for start in range(0, len(rows), BATCH):
             part = rows[start : start + BATCH]
-            await readopt(self._env.store, part)
+            await readopt_own_files(self._env.store, part)
             checked, missing, wrong = await asyncio.to_thread(self._check, part)
             payloads += checked
             gone += missing

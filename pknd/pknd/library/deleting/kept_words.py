@@ -87,7 +87,7 @@ class KeptWords:
         arrived = store.changes.wakeup(Topic.KEPT, Topic.STATES)
         while True:
             if await store.read(lambda db: has_losses(db) or bool(self._late_items(db))):
-                await sync.caught_up(_PATIENCE_SECONDS)
+                await sync.wait_until_caught_up(_PATIENCE_SECONDS)
                 await store.changes.until(
                     lambda: store.read(_has_remaining_texts),
                     Topic.COMMITS,

@@ -117,7 +117,7 @@ class Accepting:
         while True:
             await store.pause.wait()
             # After a restore, the decision on an edit can come later than the edit.
-            await sync.caught_up(seconds=_CATCH_UP_SECONDS)
+            await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
             seen, due = await store.read(self._due)
             for record in due:
                 ref = cid_text(record.id)

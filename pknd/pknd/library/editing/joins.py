@@ -59,7 +59,7 @@ class Joins:
                 continue
             await store.pause.wait()
             # A join, or the trash, may be among the records that are on their way.
-            await sync.caught_up(seconds=_CATCH_UP_SECONDS)
+            await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
             count, limits = changes.count(*_CAUSES), self._limits()
             if count != seen:
                 seen, items = count, await store.read(partial(self._forked, circles=list(limits)))

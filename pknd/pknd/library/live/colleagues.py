@@ -17,7 +17,7 @@ from pkn_protocol.values import dataclass
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.page import is_member, is_writer
-from pknd.network.channel.budgets import Bucket
+from pknd.network.channel.budgets import TokenBucket
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
@@ -59,8 +59,8 @@ class Colleagues:
         self._heard = Wakeup()
         self._count = 0
         self._outboxes: dict[Connection, _Outbox] = {}
-        self._buckets: dict[Connection, Bucket] = {}
-        self._heard_from: dict[Connection, Bucket] = {}
+        self._buckets: dict[Connection, TokenBucket] = {}
+        self._heard_from: dict[Connection, TokenBucket] = {}
         self._dialled: set[m.Contact] = set()
 
     async def run(self) -> None:
@@ -84,7 +84,9 @@ class Colleagues:
     def hear(self, connection: Connection, said: m.Writing) -> None:
         view, now = self._people.view, self._env.monotonic()
         if (
-            self._heard_from.setdefault(connection, Bucket(_HEARD_BURST, _HEARD_RATE, now)).allows(1, now)
+            self._heard_from.setdefault(connection, TokenBucket(_HEARD_BURST, _HEARD_RATE, now)).try_consume(
+                1, now
+            )
             and said.writer.device != self.me.device
             and is_member(view, said.circle, connection.peer.author)
             and (is_writer if not said.left else is_member)(view, said.circle, said.writer.author)
@@ -133,7 +135,7 @@ class Colleagues:
 
     async def pace(self, connection: Connection, message: m.Message, visits: int) -> None:
         now = self._env.monotonic()
-        bucket = self._buckets.setdefault(connection, Bucket(_BURST, _RATE, now))
+        bucket = self._buckets.setdefault(connection, TokenBucket(_BURST, _RATE, now))
         if wait := bucket.charge(_COSTS.get(type(message), 1) + visits // _VISITS, now):
             await asyncio.sleep(wait)
 

@@ -225,7 +225,7 @@ class Room:
         for device, message in session.advance(self._env.monotonic()):
             self.colleagues.send(self._connections[device], message)
         if session.doubted is not None:
-            self._connections[session.doubted].check()
+            self._connections[session.doubted].check_alive()
         self._follow_draft()
         if self._timer is not None:
             self._timer.cancel()

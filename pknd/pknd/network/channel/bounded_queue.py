@@ -12,15 +12,15 @@ T = TypeVar("T")
 class BoundedQueue(Generic[T]):
     """Bounded in items and in bytes. One item is always taken, however large."""
 
-    def __init__(self, most_items: int, most_bytes: int | None = None) -> None:
-        self._most_items = most_items
-        self._most_bytes = most_bytes
+    def __init__(self, max_items: int, max_bytes: int | None = None) -> None:
+        self._max_items = max_items
+        self._max_bytes = max_bytes
         self._items: deque[tuple[T, int]] = deque()
         self._bytes = 0
-        self._ended: Exception | None = None
-        self._filled = asyncio.Event()
-        self._room = asyncio.Event()
-        self._room.set()
+        self._close_error: Exception | None = None
+        self._not_empty = asyncio.Event()
+        self._not_full = asyncio.Event()
+        self._not_full.set()
 
     def __len__(self) -> int:
         return len(self._items)
@@ -29,18 +29,18 @@ class BoundedQueue(Generic[T]):
         """Wait for room, then put.
 
         Raises:
-            Exception: what `end` was given.
+            Exception: what `close` was given.
         """
-        while self._ended is None and not self._fits(size):
-            self._room.clear()
-            await self._room.wait()
-        if self._ended is not None:
-            raise self._ended
+        while self._close_error is None and not self._fits(size):
+            self._not_full.clear()
+            await self._not_full.wait()
+        if self._close_error is not None:
+            raise self._close_error
         self._put(item, size, first=False)
 
     def put_first(self, item: T, size: int = 0) -> bool:
         """Put before everything else, if there is room in items at all; whether it was."""
-        if self._ended is not None or len(self._items) >= 2 * self._most_items:
+        if self._close_error is not None or len(self._items) >= 2 * self._max_items:
             return False
         self._put(item, size, first=True)
         return True
@@ -49,31 +49,31 @@ class BoundedQueue(Generic[T]):
         """The next item.
 
         Raises:
-            Exception: what `end` was given, once all items are taken.
+            Exception: what `close` was given, once all items are taken.
         """
         while not self._items:
-            if self._ended is not None:
-                raise self._ended
-            self._filled.clear()
-            await self._filled.wait()
+            if self._close_error is not None:
+                raise self._close_error
+            self._not_empty.clear()
+            await self._not_empty.wait()
         item, size = self._items.popleft()
         self._bytes -= size
-        self._room.set()
+        self._not_full.set()
         return item
 
-    def end(self, error: Exception) -> None:
+    def close(self, error: Exception) -> None:
         """Take nothing more; items that are there can still be had."""
-        if self._ended is None:
-            self._ended = error
-        self._filled.set()
-        self._room.set()
+        if self._close_error is None:
+            self._close_error = error
+        self._not_empty.set()
+        self._not_full.set()
 
     def _fits(self, size: int) -> bool:
         if not self._items:
             return True
-        if len(self._items) >= self._most_items:
+        if len(self._items) >= self._max_items:
             return False
-        return self._most_bytes is None or self._bytes + size <= self._most_bytes
+        return self._max_bytes is None or self._bytes + size <= self._max_bytes
 
     def _put(self, item: T, size: int, *, first: bool) -> None:
         if first:
@@ -81,4 +81,4 @@ class BoundedQueue(Generic[T]):
         else:
             self._items.append((item, size))
         self._bytes += size
-        self._filled.set()
+        self._not_empty.set()

@@ -26,79 +26,79 @@ def network_of(address: str) -> str:
     return str(ipaddress.ip_network(f"{parsed}/{prefix}", strict=False))
 
 
-class Bucket:
+class TokenBucket:
     """A token bucket: `burst` at once, `rate` a second after that."""
 
     def __init__(self, burst: float, rate: float, now: float) -> None:
         self._burst = burst
         self._rate = rate
-        self._left = burst
-        self._at = now
+        self._tokens = burst
+        self._refilled_at = now
 
     def charge(self, cost: float, now: float) -> float:
         """Take `cost`; the seconds until it is paid for (0: at once)."""
         self._refill(now)
-        self._left -= cost
-        return max(0.0, -self._left / self._rate)
+        self._tokens -= cost
+        return max(0.0, -self._tokens / self._rate)
 
-    def allows(self, cost: float, now: float) -> bool:
+    def try_consume(self, cost: float, now: float) -> bool:
         """Take `cost` if it is there."""
         self._refill(now)
-        if self._left < cost:
+        if self._tokens < cost:
             return False
-        self._left -= cost
+        self._tokens -= cost
         return True
 
     def _refill(self, now: float) -> None:
-        self._left = min(self._burst, self._left + max(0.0, now - self._at) * self._rate)
-        self._at = now
+        self._tokens = min(self._burst, self._tokens + max(0.0, now - self._refilled_at) * self._rate)
+        self._refilled_at = now
 
 
 @dataclass(slots=True)
-class _Network:
-    bucket: Bucket
-    unfinished: int = 0
+class _NetworkUsage:
+    bucket: TokenBucket
+    handshakes: int = 0
 
 
-class ArrivalBudgets:
+class HandshakeBudgets:
     """Connections that have not said who they are: how many at once and how many a minute, in all and from
     each network."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
-        self._networks: OrderedDict[str, _Network] = OrderedDict()
-        self.unfinished = 0
+        self._networks: OrderedDict[str, _NetworkUsage] = OrderedDict()
+        self.handshakes = 0
 
     def enter(self, address: str, now: float) -> str | None:
         """Why one more connection is not let in. None: it is, and `leave` must follow."""
         name = network_of(address)
         network = self._networks.get(name)
         if network is None:
-            burst = max(1.0, self._limits.new_per_minute * _BURST_SHARE)
-            network = _Network(Bucket(burst, self._limits.new_per_minute / 60, now))
+            burst = max(1.0, self._limits.connections_per_minute * _BURST_SHARE)
+            network = _NetworkUsage(TokenBucket(burst, self._limits.connections_per_minute / 60, now))
             self._networks[name] = network
-            self._forget()
+            self._evict_idle_networks()
         self._networks.move_to_end(name)
-        if self.unfinished >= self._limits.unfinished:
+        if self.handshakes >= self._limits.max_handshakes:
             return "too many unfinished handshakes"
-        if network.unfinished >= self._limits.unfinished_per_network:
+        if network.handshakes >= self._limits.max_handshakes_per_network:
             return "too many unfinished handshakes from this network"
-        if not network.bucket.allows(1, now):
+        if not network.bucket.try_consume(1, now):
             return "too many connections a minute from this network"
-        network.unfinished += 1
-        self.unfinished += 1
+        network.handshakes += 1
+        self.handshakes += 1
         return None
 
     def leave(self, address: str) -> None:
         """A connection that was let in said who it is, or went away."""
-        self.unfinished = max(0, self.unfinished - 1)
+        self.handshakes = max(0, self.handshakes - 1)
         network = self._networks.get(network_of(address))
         if network is not None:
-            network.unfinished = max(0, network.unfinished - 1)
+            network.handshakes = max(0, network.handshakes - 1)
 
-    def _forget(self) -> None:
+    def _evict_idle_networks(self) -> None:
         while len(self._networks) > _MAX_TRACKED_NETWORKS:
-            idle = next((name for name, use in self._networks.items() if not use.unfinished), None)
+            idle = next((name for name, usage in self._networks.items() if not usage.handshakes), None)
             if idle is None:
                 return
             del self._networks[idle]
@@ -109,50 +109,52 @@ class BulkBudget:
 
     def __init__(self, limits: Limits, now: float) -> None:
         self._limits = limits
-        self._in_all = 0
-        self._networks: Counter[str] = Counter()
-        self._pace = Bucket(limits.bulk_strangers_burst, limits.bulk_strangers_rate, now)
+        self._upload_count = 0
+        self._stranger_uploads: Counter[str] = Counter()
+        self._stranger_bucket = TokenBucket(limits.bulk_strangers_burst, limits.bulk_strangers_rate, now)
 
-    def enter(self, address: str, *, is_near: bool, given: int) -> str | None:
-        """Why a peer, to whom `given` blocks are being given, gets no further one now. None: it does, and
+    def enter(self, address: str, *, is_near: bool, peer_uploads: int) -> str | None:
+        """Why a peer, to whom `peer_uploads` blocks are being given, gets no further one now.
+
+        None: it does, and
         `leave` must follow."""
-        if given >= self._limits.bulk_at_once:
+        if peer_uploads >= self._limits.bulk_per_peer:
             return "too many blocks at once"
-        if self._in_all >= self._limits.bulk_in_all:
+        if self._upload_count >= self._limits.bulk_total:
             return "too many blocks for everybody together"
         if not is_near:
-            if self._networks.total() >= self._limits.bulk_to_strangers:
+            if self._stranger_uploads.total() >= self._limits.bulk_to_strangers:
                 return "too many blocks for strangers together"
-            if self._networks[network_of(address)] >= self._limits.bulk_per_network:
+            if self._stranger_uploads[network_of(address)] >= self._limits.bulk_per_network:
                 return "too many blocks for strangers of this network"
-            self._networks[network_of(address)] += 1
-        self._in_all += 1
+            self._stranger_uploads[network_of(address)] += 1
+        self._upload_count += 1
         return None
 
     def leave(self, address: str, *, is_near: bool) -> None:
         """`is_near` as it was on entering."""
-        self._in_all -= 1
+        self._upload_count -= 1
         if not is_near:
             name = network_of(address)
-            self._networks[name] -= 1
-            if not self._networks[name]:
-                del self._networks[name]
+            self._stranger_uploads[name] -= 1
+            if not self._stranger_uploads[name]:
+                del self._stranger_uploads[name]
 
-    def pace(self, size: int, *, is_near: bool, now: float) -> float:
+    def charge(self, size: int, *, is_near: bool, now: float) -> float:
         """The seconds to wait before so many bytes are given."""
-        return 0.0 if is_near else self._pace.charge(size, now)
+        return 0.0 if is_near else self._stranger_bucket.charge(size, now)
 
 
-class Meter:
+class TrafficMeter:
     """Counts what a peer sends unasked against its own budget, and against one that it shares."""
 
-    def __init__(self, limits: Limits, now: float, shared: Bucket | None = None) -> None:
+    def __init__(self, limits: Limits, now: float, shared: TokenBucket | None = None) -> None:
         self._frame_cost = limits.frame_cost
-        self._own = Bucket(limits.peer_burst, limits.peer_rate, now)
-        self._shared = shared
+        self._peer_bucket = TokenBucket(limits.peer_burst, limits.peer_rate, now)
+        self._shared_bucket = shared
 
     def charge(self, frame_bytes: int, now: float) -> float:
         """Count a frame; the seconds to wait before the next is read."""
         cost = frame_bytes + self._frame_cost
-        wait = self._own.charge(cost, now)
-        return max(wait, self._shared.charge(cost, now)) if self._shared is not None else wait
+        delay = self._peer_bucket.charge(cost, now)
+        return max(delay, self._shared_bucket.charge(cost, now)) if self._shared_bucket is not None else delay

@@ -17,27 +17,27 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
+from pknd.network.channel.block_sink import BlockSink
 from pknd.network.channel.bounded_queue import BoundedQueue
-from pknd.network.channel.budgets import Meter
+from pknd.network.channel.budgets import TrafficMeter
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.receiving import Receiving
 from pknd.network.channel.requests import OwnRequests, PeerRequests
-from pknd.network.channel.route import Route, Way
+from pknd.network.channel.route import Route, RouteKind
 
 ServeHandler: TypeAlias = Callable[["Connection"], Coroutine[None, None, None]]
 RequestHandler: TypeAlias = Callable[["Connection", m.Message], AsyncIterator[m.Message]]
 MessageHandler: TypeAlias = Callable[["Connection", m.Message], Awaitable[None]]
 FetchBlock: TypeAlias = Callable[["Connection", Cid, int], Awaitable[bytes | None]]
-ReceiveBlock: TypeAlias = Callable[["Connection", Cid, Receiving], Awaitable[bool]]
+ReceiveBlock: TypeAlias = Callable[["Connection", Cid, BlockSink], Awaitable[bool]]
 
 _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
 """Between the first pings: both sides have most to do just after they met, and are slow to answer then."""
 _RTT_SAMPLES = 4
 """The least of so many round trips is what the way takes; the others waited for a busy machine."""
-_REQUESTS = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
-VIOLATIONS = frozenset(
+_REQUEST_TYPES = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
+VIOLATION_CODES = frozenset(
     {
         CloseCode.BAD_MESSAGE,
         CloseCode.TOO_LARGE,
@@ -59,17 +59,17 @@ class ConnectionEnd:
 
     @property
     def is_violation(self) -> bool:
-        return not self.by_peer and self.code in VIOLATIONS
+        return not self.by_peer and self.code in VIOLATION_CODES
 
 
-class _Ended(Exception):
+class _EndSignal(Exception):
     def __init__(self, end: ConnectionEnd) -> None:
         super().__init__(end.reason)
         self.end = end
 
 
-_LOST = ConnectionEnd(CloseCode.GOING_AWAY, "the connection was lost", by_peer=True)
-_FAULT_HERE = ConnectionEnd(CloseCode.INTERNAL, "an error on this side")
+_CONNECTION_LOST = ConnectionEnd(CloseCode.GOING_AWAY, "the connection was lost", by_peer=True)
+_INTERNAL_ERROR = ConnectionEnd(CloseCode.INTERNAL, "an error on this side")
 
 
 class Connection:
@@ -91,7 +91,7 @@ class Connection:
         own_token: bytes,
         fetch: FetchBlock,
         receive: ReceiveBlock,
-        meter: Meter,
+        meter: TrafficMeter,
         clock: Callable[[], float],
         limits: Limits,
     ) -> None:
@@ -101,53 +101,53 @@ class Connection:
         self.address = address
         self.route = route
         self.own_token = own_token
-        self.since = clock()
+        self.connected_at = clock()
         self.rtt_ms: float | None = None
         self.bytes_in = 0
         self.bytes_out = 0
         self.records_in = 0
         self.records_out = 0
         self.ended: ConnectionEnd | None = None
-        self.blocks_being_given = 0
+        self.active_uploads = 0
         self.blocks_refused = 0
         self._socket = socket
-        self._fetch = fetch
-        self._receive = receive
+        self._fetch_block = fetch
+        self._receive_block = receive
         self._meter = meter
         self._clock = clock
         self._limits = limits
         self._outbox: BoundedQueue[bytes] = BoundedQueue(limits.outbox_frames, limits.outbox_bytes)
         self._inbox: BoundedQueue[m.Message] = BoundedQueue(limits.inbox_frames, limits.inbox_bytes)
-        self._own = OwnRequests(self._put, self._put_first, limits)
-        self._early: deque[bytes] = deque()
-        self._closing: asyncio.Future[ConnectionEnd] = asyncio.get_running_loop().create_future()
-        self._over = asyncio.Event()
-        self._heard_at = self.since
+        self._own_requests = OwnRequests(self._enqueue, self._enqueue_urgent, limits)
+        self._early_frames: deque[bytes] = deque()
+        self._close_requested: asyncio.Future[ConnectionEnd] = asyncio.get_running_loop().create_future()
+        self._finished = asyncio.Event()
+        self._last_frame_at = self.connected_at
         self._round_trips: deque[float] = deque(maxlen=_RTT_SAMPLES)
-        self._taking = False
-        self._checks = Wakeup()
+        self._is_dispatching = False
+        self._check_requested = Wakeup()
 
     @property
     def closed(self) -> bool:
         """Whether the connection is over, or about to be."""
-        return self._over.is_set() or self._closing.done()
+        return self._finished.is_set() or self._close_requested.done()
 
     @property
     def is_relayed(self) -> bool:
-        return self.route.way is Way.RELAYED
+        return self.route.kind is RouteKind.RELAYED
 
     @property
-    def is_close(self) -> bool:
+    def is_low_latency(self) -> bool:
         """Whether the way there takes next to no time."""
-        return self.rtt_ms is not None and self.rtt_ms < self._limits.bulk_close_ms
+        return self.rtt_ms is not None and self.rtt_ms < self._limits.bulk_low_latency_ms
 
     async def send(self, message: m.Message) -> None:
         """Queue a message, and wait while the peer reads slowly. Raises ConnectionClosed."""
-        await self._put(m.Envelope(message))
+        await self._enqueue(m.Envelope(message))
 
     async def request(self, message: m.Message, *, timeout_s: float) -> m.Message:
         """Raises ConnectionClosed, TimeoutError."""
-        async with contextlib.aclosing(self._own.stream(message, timeout_s)) as replies:
+        async with contextlib.aclosing(self._own_requests.stream(message, timeout_s)) as replies:
             async for reply in replies:
                 return reply
         raise ConnectionClosed("no reply")
@@ -155,50 +155,50 @@ class Connection:
     def stream(self, message: m.Message, *, timeout_s: float) -> AsyncGenerator[m.Message, None]:
         """The replies to a request; each may take `timeout_s`. Whoever leaves early should `aclose` it: the
         peer is then told that nobody waits any more."""
-        return self._own.stream(message, timeout_s)
+        return self._own_requests.stream(message, timeout_s)
 
-    async def fetch_block(self, cid: Cid, *, most_bytes: int) -> bytes | None:
+    async def fetch_block(self, cid: Cid, *, max_bytes: int) -> bytes | None:
         """Fetch and check a block; None if the peer does not give it. Raises ConnectionClosed, BadBlock."""
         if self.closed:
             raise ConnectionClosed("the connection is gone")
-        block = await self._fetch(self, cid, most_bytes)
+        block = await self._fetch_block(self, cid, max_bytes)
         self.bytes_in += len(block or b"")
         return block
 
-    async def receive_block(self, cid: Cid, into: Receiving) -> bool:
+    async def receive_block(self, cid: Cid, sink: BlockSink) -> bool:
         """Complete a partly received block. `receive` in bulk.py describes the result and the errors."""
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         try:
-            return await self._receive(self, cid, into)
+            return await self._receive_block(self, cid, sink)
         finally:
-            self.bytes_in += max(0, into.length - into.had)
+            self.bytes_in += max(0, sink.length - sink.had)
 
     async def close(self, code: CloseCode, reason: str) -> None:
         """End the connection and say why; returns at once."""
-        if not self._closing.done():
-            self._closing.set_result(ConnectionEnd(code, reason))
+        if not self._close_requested.done():
+            self._close_requested.set_result(ConnectionEnd(code, reason))
 
-    async def wait_over(self) -> None:
+    async def wait_closed(self) -> None:
         """Until nothing works on this connection any more."""
-        await self._over.wait()
+        await self._finished.wait()
 
-    def check(self) -> None:
+    def check_alive(self) -> None:
         """Find out soon whether the connection still lives, and end it if not."""
-        self._checks.set()
+        self._check_requested.set()
 
-    async def hold(self) -> ConnectionEnd | None:
+    async def await_first_frame(self) -> ConnectionEnd | None:
         """Before `run`: wait for the first frame. None: it came and is kept; else the peer closed instead."""
         try:
             frame = await self._socket.receive()
             message = decode_message(frame, Stage.OPEN).message
         except SocketEnded:
-            return _LOST
+            return _CONNECTION_LOST
         except ChannelError as error:
             return ConnectionEnd(error.code, error.reason)
         if isinstance(message, m.Close):
-            return _end_of(message)
-        self._early.append(frame)
+            return _end_from_close(message)
+        self._early_frames.append(frame)
         return None
 
     async def await_admission(self, admit: Callable[[m.Join], Awaitable[m.Joined]]) -> None:
@@ -211,12 +211,12 @@ class Connection:
             frame = await self._socket.receive()
             if (size := size + len(frame)) > self._limits.inbox_bytes:
                 break
-            asked = decode_message(frame, Stage.OPEN)
-            if asked.request is None or not isinstance(asked.message, m.Ping | m.Join):
-                self._early.append(frame)
+            envelope = decode_message(frame, Stage.OPEN)
+            if envelope.request is None or not isinstance(envelope.message, m.Ping | m.Join):
+                self._early_frames.append(frame)
                 continue
-            reply = await admit(asked.message) if isinstance(asked.message, m.Join) else m.Pong()
-            await self._socket.send(encode_message(m.Envelope(reply, reply=asked.request)))
+            reply = await admit(envelope.message) if isinstance(envelope.message, m.Join) else m.Pong()
+            await self._socket.send(encode_message(m.Envelope(reply, reply=envelope.request)))
             if isinstance(reply, m.Joined) and reply.state is m.JoinState.ADMITTED:
                 return
         raise ChannelError(CloseCode.OVER_BUDGET, "too much was sent before an invitation")
@@ -224,7 +224,7 @@ class Connection:
     async def refuse(self, end: ConnectionEnd) -> None:
         """Instead of `run`: say why, and be over."""
         self._finish(end)
-        await self._socket.close(end.code, end.reason, say=not end.by_peer)
+        await self._socket.close(end.code, end.reason, notify_peer=not end.by_peer)
 
     async def run(
         self,
@@ -239,48 +239,56 @@ class Connection:
         when all work on this connection is over, before its last words are exchanged.
         """
         finished = False
-        end = _FAULT_HERE
+        end = _INTERNAL_ERROR
         try:
-            end = await self._work(serve, on_request, on_message)
+            end = await self._run_tasks(serve, on_request, on_message)
             finished = True
         finally:
             self._finish(end)
             on_end()
             if not finished:
                 self._socket.abort()
-        await self._socket.close(end.code, end.reason, say=not end.by_peer)
+        await self._socket.close(end.code, end.reason, notify_peer=not end.by_peer)
         return end
 
-    async def _work(
+    async def _run_tasks(
         self, serve: ServeHandler, on_request: RequestHandler, on_message: MessageHandler
     ) -> ConnectionEnd:
         ends: list[ConnectionEnd] = []
         try:
             async with asyncio.TaskGroup() as tasks:
                 peer_requests = PeerRequests(
-                    self._put, lambda message: on_request(self, message), self._limits
+                    self._enqueue, lambda message: on_request(self, message), self._limits
                 )
                 tasks.create_task(self._serve(serve))
-                tasks.create_task(self._write())
-                tasks.create_task(self._deliver(on_message))
+                tasks.create_task(self._write_loop())
+                tasks.create_task(self._deliver_loop(on_message))
                 tasks.create_task(self._keep_alive())
-                tasks.create_task(self._check_when_asked())
-                tasks.create_task(self._until_closed())
-                await self._read(tasks, peer_requests)
-        except* _Ended as group:
-            ends += [error.end for error in _leaves(group) if isinstance(error, _Ended)]
+                tasks.create_task(self._ping_on_request())
+                tasks.create_task(self._await_close_request())
+                await self._read_loop(tasks, peer_requests)
+        except* _EndSignal as group:
+            ends += [error.end for error in _flatten_errors(group) if isinstance(error, _EndSignal)]
         except* ChannelError as group:
-            ends += [ConnectionEnd(e.code, e.reason) for e in _leaves(group) if isinstance(e, ChannelError)]
+            ends += [
+                ConnectionEnd(cause.code, cause.reason)
+                for cause in _flatten_errors(group)
+                if isinstance(cause, ChannelError)
+            ]
         except* (ConnectionClosed, SocketEnded):
-            ends.append(_LOST)
+            ends.append(_CONNECTION_LOST)
         except* Exception as group:
-            for error in _leaves(group):
+            for error in _flatten_errors(group):
                 log.failure("channel.fault", error, device=self.peer.device.hex()[:16])
-        # After `close`, a task that sends fails at once, and may end the work before `_until_closed` does.
-        if self._closing.done():
-            ends.append(self._closing.result())
+        # After `close`, a task that sends fails at once, and may end the work before `_await_close_request`
+        # does.
+        if self._close_requested.done():
+            ends.append(self._close_requested.result())
         # What the peer did wrong says more than that the connection then broke.
-        return next((end for end in ends if end is not _LOST), _LOST if ends else _FAULT_HERE)
+        return next(
+            (end for end in ends if end is not _CONNECTION_LOST),
+            _CONNECTION_LOST if ends else _INTERNAL_ERROR,
+        )
 
     async def _serve(self, serve: ServeHandler) -> None:
         try:
@@ -289,31 +297,31 @@ class Connection:
             # Of this connection, which then ends in the other tasks, or of another one.
             return
 
-    async def _until_closed(self) -> NoReturn:
-        raise _Ended(await asyncio.shield(self._closing))
+    async def _await_close_request(self) -> NoReturn:
+        raise _EndSignal(await asyncio.shield(self._close_requested))
 
-    async def _put(self, envelope: m.Envelope) -> None:
+    async def _enqueue(self, envelope: m.Envelope) -> None:
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         frame = encode_message(envelope)
-        self.records_out += _records_in(envelope.message)
+        self.records_out += _count_records(envelope.message)
         await self._outbox.put(frame, len(frame))
 
-    def _put_first(self, envelope: m.Envelope) -> bool:
+    def _enqueue_urgent(self, envelope: m.Envelope) -> bool:
         frame = encode_message(envelope)
         return self._outbox.put_first(frame, len(frame))
 
-    async def _write(self) -> NoReturn:
+    async def _write_loop(self) -> NoReturn:
         while True:
             frame = await self._outbox.get()
             try:
                 async with asyncio.timeout(self._limits.send_seconds):
                     await self._socket.send(frame)
             except TimeoutError:
-                raise _Ended(ConnectionEnd(CloseCode.TOO_SLOW, "the peer takes nothing")) from None
+                raise _EndSignal(ConnectionEnd(CloseCode.TOO_SLOW, "the peer takes nothing")) from None
             self.bytes_out += len(frame)
 
-    async def _deliver(self, on_message: MessageHandler) -> NoReturn:
+    async def _deliver_loop(self, on_message: MessageHandler) -> NoReturn:
         while True:
             message = await self._inbox.get()
             try:
@@ -322,91 +330,91 @@ class Connection:
                 if self.closed:
                     raise
 
-    async def _read(self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests) -> NoReturn:
+    async def _read_loop(self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests) -> NoReturn:
         while True:
-            frame = self._early.popleft() if self._early else await self._socket.receive()
+            frame = self._early_frames.popleft() if self._early_frames else await self._socket.receive()
             self.bytes_in += len(frame)
             envelope = decode_message(frame, Stage.OPEN)
-            self.records_in += _records_in(envelope.message)
-            self._heard_at = self._clock()
-            self._taking = True
-            await self._take(tasks, peer_requests, envelope, len(frame))
-            self._taking = False
+            self.records_in += _count_records(envelope.message)
+            self._last_frame_at = self._clock()
+            self._is_dispatching = True
+            await self._dispatch(tasks, peer_requests, envelope, len(frame))
+            self._is_dispatching = False
 
-    async def _take(
+    async def _dispatch(
         self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests, envelope: m.Envelope, size: int
     ) -> None:
         message, request = envelope.message, envelope.request
         if envelope.reply is not None:
             # One that nobody waits for any more came after a timeout: no fault, but unasked.
-            if not await self._own.on_reply(envelope.reply, message):
-                await self._pay(size)
+            if not await self._own_requests.on_reply(envelope.reply, message):
+                await self._throttle(size)
             return
-        await self._pay(size)
+        await self._throttle(size)
         match message:
             case m.Close():
-                raise _Ended(_end_of(message))
+                raise _EndSignal(_end_from_close(message))
             case m.Cancel():
                 peer_requests.cancel(message.request)
             case m.Ping() if request is not None:
-                self._put_first(m.Envelope(m.Pong(), reply=request))
+                self._enqueue_urgent(m.Envelope(m.Pong(), reply=request))
             case m.Unsupported():
                 if request is not None:
-                    self._put_first(m.Envelope(message, reply=request))
+                    self._enqueue_urgent(m.Envelope(message, reply=request))
             case _ if request is not None:
-                peer_requests.begin(tasks, request, message)
-            case _ if isinstance(message, _REQUESTS):
+                peer_requests.start(tasks, request, message)
+            case _ if isinstance(message, _REQUEST_TYPES):
                 raise ChannelError(CloseCode.BAD_MESSAGE, "a request without a number")
             case _:
                 await self._inbox.put(message, size)
 
-    async def _pay(self, size: int) -> None:
-        wait = self._meter.charge(size, self._clock())
-        if wait > 0:
-            await asyncio.sleep(wait)
+    async def _throttle(self, size: int) -> None:
+        delay = self._meter.charge(size, self._clock())
+        if delay > 0:
+            await asyncio.sleep(delay)
 
     async def _keep_alive(self) -> NoReturn:
-        pauses = chain(_FIRST_PINGS_SECONDS, repeat(self._limits.ping_seconds))
+        intervals = chain(_FIRST_PINGS_SECONDS, repeat(self._limits.ping_seconds))
         while True:
             await self._ping(self._limits.pong_seconds)
-            await asyncio.sleep(min(next(pauses), self._limits.ping_seconds))
+            await asyncio.sleep(min(next(intervals), self._limits.ping_seconds))
 
-    async def _check_when_asked(self) -> NoReturn:
+    async def _ping_on_request(self) -> NoReturn:
         while True:
-            await self._checks.wait()
+            await self._check_requested.wait()
             await self._ping(self._limits.check_seconds)
 
-    async def _ping(self, patience: float) -> None:
-        sent = self._clock()
+    async def _ping(self, timeout_s: float) -> None:
+        sent_at = self._clock()
         try:
-            await self._own.ping(patience)
+            await self._own_requests.ping(timeout_s)
         except TimeoutError:
             # While a frame waits here for its turn nothing is read: then the peer is not the silent one.
-            if self._heard_at < sent and not self._taking:
-                raise _Ended(ConnectionEnd(CloseCode.TOO_SLOW, "no answer to a ping")) from None
+            if self._last_frame_at < sent_at and not self._is_dispatching:
+                raise _EndSignal(ConnectionEnd(CloseCode.TOO_SLOW, "no answer to a ping")) from None
         else:
-            self._round_trips.append((self._clock() - sent) * 1000)
+            self._round_trips.append((self._clock() - sent_at) * 1000)
             self.rtt_ms = min(self._round_trips)
 
     def _finish(self, end: ConnectionEnd) -> None:
         self.ended = end
-        self._over.set()
-        if not self._closing.done():
-            self._closing.cancel()
-        gone = ConnectionClosed(end.reason or "the connection is gone")
-        self._own.end(gone)
-        self._outbox.end(gone)
-        self._inbox.end(gone)
+        self._finished.set()
+        if not self._close_requested.done():
+            self._close_requested.cancel()
+        error = ConnectionClosed(end.reason or "the connection is gone")
+        self._own_requests.fail_all(error)
+        self._outbox.close(error)
+        self._inbox.close(error)
 
 
-def _leaves(group: BaseExceptionGroup[BaseException]) -> list[BaseException]:
-    found: list[BaseException] = []
+def _flatten_errors(group: BaseExceptionGroup[BaseException]) -> list[BaseException]:
+    errors: list[BaseException] = []
     for error in group.exceptions:
-        found += _leaves(error) if isinstance(error, BaseExceptionGroup) else [error]
-    return found
+        errors += _flatten_errors(error) if isinstance(error, BaseExceptionGroup) else [error]
+    return errors
 
 
-def _end_of(message: m.Close) -> ConnectionEnd:
+def _end_from_close(message: m.Close) -> ConnectionEnd:
     try:
         code = CloseCode(message.code)
     except ValueError:
@@ -414,5 +422,5 @@ def _end_of(message: m.Close) -> ConnectionEnd:
     return ConnectionEnd(code, message.reason, by_peer=True)
 
 
-def _records_in(message: m.Message) -> int:
+def _count_records(message: m.Message) -> int:
     return len(message.blocks) if isinstance(message, m.Records | m.Push | m.Grants) else 0

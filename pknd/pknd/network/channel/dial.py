@@ -24,27 +24,27 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
-from pknd.network.channel.greeting import greet_server, refuse
+from pknd.network.channel.handshake_io import close_failed_handshake, run_client_handshake
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
 from pknd.network.channel.tls import certificate_key, client_context
 from pknd.network.channel.tunnels import ProxyFailed, Tunnel
 
-_RESET = Notice("connection reset by peer", code=NoticeCode.CROWDED)
-_CLOSED = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
-_SLOW = Notice("the handshake took too long", code=NoticeCode.CROWDED)
-DENIED = Notice("this system denies pkn the connection", code=NoticeCode.DIAL_DENIED)
+_RESET_NOTICE = Notice("connection reset by peer", code=NoticeCode.CROWDED)
+_CLOSED_NOTICE = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
+_TIMEOUT_NOTICE = Notice("the handshake took too long", code=NoticeCode.CROWDED)
+DENIED_NOTICE = Notice("this system denies pkn the connection", code=NoticeCode.DIAL_DENIED)
 NONCE_BYTES = 32
 _PROXY_HEAD_START_SECONDS = 1.0
-_BOTH_WAYS_SECONDS = 6.5
+_PROXY_RACE_SECONDS = 6.5
 """Less than the patience of `pkn join` and `pkn connect`, so that they can name the proxy."""
 FindTunnel = Callable[[str, int], Awaitable[Tunnel | None]]
-Turn = Callable[[], Awaitable[None]]
+AwaitTurn = Callable[[], Awaitable[None]]
 """Awaited once the listener has answered, before the handshake."""
 
 
 @value_class
-class Dialled:
+class DialResult:
     """An authenticated WebSocket to a listener."""
 
     socket: FrameSocket
@@ -65,12 +65,12 @@ class _WebSocket(aiohttp.ClientWebSocketResponse):
         writer: Any,
         protocol: str | None,
         response: aiohttp.ClientResponse,
-        *more: Any,
-        **named: Any,
+        *args: Any,
+        **kwargs: Any,
     ) -> None:
-        super().__init__(reader, writer, protocol, response, *more, **named)
+        super().__init__(reader, writer, protocol, response, *args, **kwargs)
         self.response = response
-        self.time_ms = _time_ms(response.headers.get("Date", ""))
+        self.time_ms = _parse_http_date(response.headers.get("Date", ""))
 
 
 class _Connector(aiohttp.TCPConnector):
@@ -78,18 +78,18 @@ class _Connector(aiohttp.TCPConnector):
 
     def __init__(self, context: ssl.SSLContext) -> None:
         super().__init__(limit=0, use_dns_cache=False)
-        self._tls = context
+        self._tls_context = context
         self._numbers = itertools.count()
-        self._given: dict[str | None, list[socket.socket]] = {}
+        self._sockets_by_name: dict[str | None, list[socket.socket]] = {}
 
     @contextlib.contextmanager
-    def named(self, connection: socket.socket) -> Iterator[str]:
+    def register_socket(self, connection: socket.socket) -> Iterator[str]:
         name = f"{next(self._numbers)}.invalid"
-        self._given[name] = [connection]
+        self._sockets_by_name[name] = [connection]
         try:
             yield name
         finally:
-            for unused in self._given.pop(name):
+            for unused in self._sockets_by_name.pop(name):
                 unused.close()
 
     async def _create_connection(
@@ -98,15 +98,15 @@ class _Connector(aiohttp.TCPConnector):
         traces: Any,
         timeout: aiohttp.ClientTimeout,  # noqa: ASYNC109
     ) -> ResponseHandler:
-        given = self._given.get(req.url.host)
-        if given is None:
+        sockets = self._sockets_by_name.get(req.url.host)
+        if sockets is None:
             return await super()._create_connection(req, traces, timeout)
-        if not given:
+        if not sockets:
             # The library tries again when a connection ends without an answer.
             raise ConnectionResetError
         loop = asyncio.get_running_loop()
         _, protocol = await loop.create_connection(
-            lambda: ResponseHandler(loop), sock=given.pop(), ssl=self._tls, server_hostname=""
+            lambda: ResponseHandler(loop), sock=sockets.pop(), ssl=self._tls_context, server_hostname=""
         )
         return protocol
 
@@ -128,7 +128,7 @@ class DialClient:
             cookie_jar=aiohttp.DummyCookieJar(),
             trust_env=False,
             skip_auto_headers=("User-Agent",),
-            middlewares=(_no_redirect,),
+            middlewares=(_refuse_redirects,),
             ws_response_class=_WebSocket,
         )
 
@@ -142,118 +142,128 @@ class DialClient:
         *,
         local: Local,
         token: bytes,
-        expected: DeviceId | None,
-        known: Callable[[DeviceId], Awaitable[bytes | None]],
-        check: Callable[[PeerAuthenticated], None],
-        over: socket.socket | None = None,
+        expected_device: DeviceId | None,
+        find_device_record: Callable[[DeviceId], Awaitable[bytes | None]],
+        check_peer: Callable[[PeerAuthenticated], None],
+        connected_socket: socket.socket | None = None,
         person: AuthorId | None = None,
-        turn: Turn | None = None,
-    ) -> Dialled:
-        """Connect and authenticate; `known` gives the `device` record of a device if it is held, and is not
-        waited for: what it has not given when the proof is made, the listener sends. `check` may refuse the
-        peer with a ChannelError. `over` is a connection to use in place of a new one.
+        await_turn: AwaitTurn | None = None,
+    ) -> DialResult:
+        """Connect and authenticate; `find_device_record` gives the `device` record of a device if it is
+        held, and is not
+        waited for: what it has not given when the proof is made, the listener sends. `check_peer` may refuse
+        the peer with a ChannelError. `connected_socket` is a connection to use in place of a new one.
 
         Raises:
             ChannelError: refused by either side, with the reason. ConnectionError, TimeoutError: nobody
                 answers, or nobody who speaks this protocol.
         """
-        if over is None:
-            websocket, tunnel = await self._open_any_way(host, port)
+        if connected_socket is None:
+            websocket, tunnel = await self._open_direct_or_proxied(host, port)
         else:
-            websocket, tunnel = await self._open_over(over, port), None
+            websocket, tunnel = await self._open_on_socket(connected_socket, port), None
         frames = FrameSocket(websocket, lambda: _abort(websocket), close_seconds=self._limits.close_seconds)
         try:
-            certificate = _certificate(websocket)
-            key = DeviceId(_key(certificate))
-            if turn is not None:
-                await turn()
-            async with asyncio.timeout(self._limits.handshake_seconds), _begun(known, key) as held:
+            certificate = _peer_certificate(websocket)
+            key = DeviceId(_require_device_key(certificate))
+            if await_turn is not None:
+                await await_turn()
+            async with (
+                asyncio.timeout(self._limits.handshake_seconds),
+                _prefetch_device_record(find_device_record, key) as known_record,
+            ):
                 handshake = ClientHandshake(
                     local,
                     nonce=self._random_bytes(NONCE_BYTES),
                     token=token,
                     certificate=sha256(certificate).digest(),
                     certificate_key=key,
-                    expected=expected,
+                    expected=expected_device,
                     person=person,
-                    known=held,
+                    known=known_record,
                 )
-                peer = await greet_server(frames, handshake)
-                check(peer)
+                peer = await run_client_handshake(frames, handshake)
+                check_peer(peer)
         except SocketEnded as error:
-            await refuse(frames, error)
-            raise ConnectionError(_CLOSED) from error
+            await close_failed_handshake(frames, error)
+            raise ConnectionError(_CLOSED_NOTICE) from error
         except TimeoutError as error:
-            await refuse(frames, error)
-            raise TimeoutError(_SLOW) from error
+            await close_failed_handshake(frames, error)
+            raise TimeoutError(_TIMEOUT_NOTICE) from error
         except BaseException as error:
-            await refuse(frames, error)
+            await close_failed_handshake(frames, error)
             raise
         time_ms = websocket.time_ms if isinstance(websocket, _WebSocket) else None
-        address = tunnel.address if tunnel else _address(websocket) or host
-        return Dialled(frames, peer, address, time_ms, tunnel)
+        address = tunnel.address if tunnel else _peer_address(websocket) or host
+        return DialResult(frames, peer, address, time_ms, tunnel)
 
-    async def _open_any_way(
+    async def _open_direct_or_proxied(
         self, host: str, port: int
     ) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
         try:
             tunnel = await self._find_tunnel(host, port) if self._find_tunnel else None
         except ProxyFailed:
             with contextlib.suppress(OSError):
-                async with asyncio.timeout(_BOTH_WAYS_SECONDS):
-                    return await self._open(host, port), None
+                async with asyncio.timeout(_PROXY_RACE_SECONDS):
+                    return await self._open_websocket(host, port), None
             raise
-        return await self._race(tunnel) if tunnel else (await self._open(host, port), None)
+        return (
+            await self._race_proxy_and_direct(tunnel)
+            if tunnel
+            else (await self._open_websocket(host, port), None)
+        )
 
-    async def _race(self, tunnel: Tunnel) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
+    async def _race_proxy_and_direct(
+        self, tunnel: Tunnel
+    ) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
         """Try the proxy, and the direct way too if it fails or is slow: a laptop leaves its office."""
 
-        async def directly() -> aiohttp.ClientWebSocketResponse:
+        async def open_directly() -> aiohttp.ClientWebSocketResponse:
             await asyncio.wait([proxied], timeout=_PROXY_HEAD_START_SECONDS)
             if proxied.done() and proxied.exception() is None:
                 raise ConnectionAbortedError
-            return await self._open(tunnel.host, tunnel.port)
+            return await self._open_websocket(tunnel.host, tunnel.port)
 
-        def drop(loser: asyncio.Task[aiohttp.ClientWebSocketResponse]) -> None:
+        def abort_loser(loser: asyncio.Task[aiohttp.ClientWebSocketResponse]) -> None:
             if not loser.cancelled() and loser.exception() is None:
                 _abort(loser.result())
 
-        proxied = asyncio.create_task(self._open_through(tunnel))
-        ways = {proxied: tunnel, asyncio.create_task(directly()): None}
-        pending = set(ways)
+        proxied = asyncio.create_task(self._open_via_proxy(tunnel))
+        attempts = {proxied: tunnel, asyncio.create_task(open_directly()): None}
+        pending = set(attempts)
         try:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(_BOTH_WAYS_SECONDS):
+                async with asyncio.timeout(_PROXY_RACE_SECONDS):
                     while pending:
                         done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-                        if opened := next((way for way in done if way.exception() is None), None):
-                            return opened.result(), ways.pop(opened)
-            raise (proxied.exception() if proxied.done() else None) or tunnel.failure(
+                        if winner := next((attempt for attempt in done if attempt.exception() is None), None):
+                            return winner.result(), attempts.pop(winner)
+            raise (proxied.exception() if proxied.done() else None) or tunnel.make_error(
                 "gave no answer in time"
             )
         finally:
-            for way in ways:
-                way.cancel()
-                way.add_done_callback(drop)
+            for attempt in attempts:
+                attempt.cancel()
+                attempt.add_done_callback(abort_loser)
 
-    async def _open_through(self, tunnel: Tunnel) -> aiohttp.ClientWebSocketResponse:
+    async def _open_via_proxy(self, tunnel: Tunnel) -> aiohttp.ClientWebSocketResponse:
         connection = await tunnel.open()
         with contextlib.suppress(OSError):
-            websocket = await self._open_over(connection, tunnel.port)
+            websocket = await self._open_on_socket(connection, tunnel.port)
             with contextlib.suppress(ChannelError):
-                _key(_certificate(websocket))
+                _require_device_key(_peer_certificate(websocket))
                 return websocket
             _abort(websocket)
-        raise tunnel.failure("connected, but no pkn answered; a proxy that inspects TLS cannot be used")
+        raise tunnel.make_error("connected, but no pkn answered; a proxy that inspects TLS cannot be used")
 
-    async def _open_over(self, connection: socket.socket, port: int) -> aiohttp.ClientWebSocketResponse:
-        with self._connector.named(connection) as name:
+    async def _open_on_socket(self, connection: socket.socket, port: int) -> aiohttp.ClientWebSocketResponse:
+        with self._connector.register_socket(connection) as name:
             try:
-                return await self._open(name, port)
+                return await self._open_websocket(name, port)
             except ConnectionError as error:
                 raise ConnectionError("the connection ended before the handshake") from error
 
-    async def _open(self, host: str, port: int) -> aiohttp.ClientWebSocketResponse:
+    async def _open_websocket(self, host: str, port: int) -> aiohttp.ClientWebSocketResponse:
         address = f"[{host}]" if ":" in host else host
         try:
             async with asyncio.timeout(self._limits.dial_seconds):
@@ -268,7 +278,7 @@ class DialClient:
         except TimeoutError as error:
             raise TimeoutError("no answer") from error
         except aiohttp.ClientConnectorError as error:
-            raise ConnectionError(_os_reason(error.os_error)) from error
+            raise ConnectionError(_describe_os_error(error.os_error)) from error
         except aiohttp.InvalidURL as error:
             raise ConnectionError("not an address") from error
         except (aiohttp.ClientError, OSError, ValueError) as error:
@@ -276,28 +286,30 @@ class DialClient:
 
 
 @contextlib.asynccontextmanager
-async def _begun(
-    known: Callable[[DeviceId], Awaitable[bytes | None]], device: DeviceId
+async def _prefetch_device_record(
+    find_device_record: Callable[[DeviceId], Awaitable[bytes | None]], device: DeviceId
 ) -> AsyncIterator[Callable[[], bytes | None]]:
-    """`known` under way for as long as the block lasts: gives what it found, None while there is nothing."""
-    found: list[bytes | None] = []
+    """`find_device_record` under way for as long as the block lasts: gives what it found, None while there
+    is nothing.
+    """
+    results: list[bytes | None] = []
 
     async def read() -> None:
         try:
-            found.append(await known(device))
+            results.append(await find_device_record(device))
         except Exception as error:
             # The listener's record comes with its welcome then: no reason to go without the connection.
             log.failure("channel.fault", error, device=device.hex()[:16])
 
-    reading = asyncio.create_task(read())
+    read_task = asyncio.create_task(read())
     try:
-        yield lambda: found[0] if found else None
+        yield lambda: results[0] if results else None
     finally:
-        reading.cancel()
-        await asyncio.wait([reading])
+        read_task.cancel()
+        await asyncio.wait([read_task])
 
 
-def _time_ms(date: str) -> int | None:
+def _parse_http_date(date: str) -> int | None:
     """The moment of an HTTP date (RFC 9110, 5.6.7); None where it is none."""
     try:
         return int(parsedate_to_datetime(date).timestamp() * 1000)
@@ -305,7 +317,7 @@ def _time_ms(date: str) -> int | None:
         return None
 
 
-def _certificate(websocket: aiohttp.ClientWebSocketResponse) -> bytes:
+def _peer_certificate(websocket: aiohttp.ClientWebSocketResponse) -> bytes:
     tls: ssl.SSLObject | None = websocket.get_extra_info("ssl_object")
     der = tls.getpeercert(binary_form=True) if tls is not None else None
     if der is None:
@@ -313,7 +325,7 @@ def _certificate(websocket: aiohttp.ClientWebSocketResponse) -> bytes:
     return der
 
 
-def _address(websocket: aiohttp.ClientWebSocketResponse) -> str | None:
+def _peer_address(websocket: aiohttp.ClientWebSocketResponse) -> str | None:
     name = websocket.get_extra_info("peername")
     if not name:
         return None
@@ -321,26 +333,26 @@ def _address(websocket: aiohttp.ClientWebSocketResponse) -> str | None:
     return f"{name[0]}%{scope}" if scope else str(name[0])
 
 
-def _key(certificate: bytes) -> bytes:
+def _require_device_key(certificate: bytes) -> bytes:
     key = certificate_key(certificate)
     if key is None:
         raise ChannelError(CloseCode.WRONG_DEVICE, "its certificate has no device key")
     return key
 
 
-def _os_reason(error: OSError) -> str:
+def _describe_os_error(error: OSError) -> str:
     if isinstance(error, ssl.SSLError):
         return "the program there does not support TLS 1.3"
     if isinstance(error, socket.gaierror):
         return Notice("unknown host name", code=NoticeCode.UNKNOWN_HOST)
     if isinstance(error, PermissionError):
-        return DENIED
+        return DENIED_NOTICE
     if error.errno in (errno.EHOSTUNREACH, errno.EHOSTDOWN):
         return Notice("no route to host", code=NoticeCode.NO_ROUTE)
     if error.errno in (errno.ENETUNREACH, errno.ENETDOWN):
         return Notice("network is unreachable", code=NoticeCode.NO_NETWORK)
     if isinstance(error, ConnectionResetError | BrokenPipeError):
-        return _RESET
+        return _RESET_NOTICE
     if isinstance(error, ConnectionRefusedError):
         return Notice("connection refused", code=NoticeCode.PORT_CLOSED)
     return os.strerror(error.errno).lower() if error.errno else "not reachable"
@@ -356,7 +368,7 @@ def _abort(websocket: aiohttp.ClientWebSocketResponse) -> None:
         websocket.response.close()
 
 
-async def _no_redirect(
+async def _refuse_redirects(
     request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
     """A listener must not send us elsewhere: into the user's own network, for one."""

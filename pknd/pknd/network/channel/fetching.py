@@ -10,7 +10,7 @@ from pkn_protocol.records.limits import RECORD_BYTES
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import KIB
 
-BYTES_A_RECORD = 2 * RECORD_BYTES
+BYTES_PER_RECORD = 2 * RECORD_BYTES
 """Room for each record that is asked for, and for the devices of its author."""
 
 
@@ -22,13 +22,13 @@ async def fetch_records(
     Raises:
         ConnectionClosed, TimeoutError: the peer did not answer.
     """
-    left = BYTES_A_RECORD * (len(fetch.ids) + sum(len(part.shorts) for part in fetch.shorts))
+    bytes_left = BYTES_PER_RECORD * (len(fetch.ids) + sum(len(part.shorts) for part in fetch.shorts))
     async with aclosing(connection.stream(fetch, timeout_s=timeout_s)) as replies:
         async for reply in replies:
             if not isinstance(reply, m.Records):
                 return
             yield reply
             # An empty part counts as well.
-            left -= KIB + sum(map(len, reply.blocks))
-            if left < 0:
+            bytes_left -= KIB + sum(map(len, reply.blocks))
+            if bytes_left < 0:
                 return

@@ -18,9 +18,9 @@ WebSocket: TypeAlias = web.WebSocketResponse | aiohttp.ClientWebSocketResponse
 
 MAX_FRAME_BYTES = LARGEST_MESSAGE + 1
 """The library refuses what is as long as its limit."""
-_CONTROL_IN_A_ROW = 64
+_MAX_CONTROL_FRAMES = 64
 """Pings of the WebSocket itself without a message between them; ours are messages."""
-_REASON_BYTES = 123
+_MAX_REASON_BYTES = 123
 """A close frame has at most 125 bytes with its code (RFC 6455, section 5.5)."""
 
 
@@ -35,7 +35,7 @@ class FrameSocket:
         self._socket = socket
         self._abort = abort
         self._close_seconds = close_seconds
-        self._control = 0
+        self._control_frame_count = 0
 
     async def send(self, frame: bytes) -> None:
         """Send a frame; waits while the other end does not read.
@@ -59,10 +59,10 @@ class FrameSocket:
             received = await self._socket.receive()
             match received.type:
                 case aiohttp.WSMsgType.BINARY:
-                    self._control = 0
+                    self._control_frame_count = 0
                     return bytes(received.data)
                 case aiohttp.WSMsgType.PING | aiohttp.WSMsgType.PONG:
-                    await self._on_control(received)
+                    await self._on_control_frame(received)
                 case aiohttp.WSMsgType.TEXT:
                     raise ChannelError(CloseCode.BAD_MESSAGE, "a text frame; messages are binary")
                 case aiohttp.WSMsgType.ERROR if isinstance(received.data, aiohttp.WebSocketError):
@@ -70,12 +70,15 @@ class FrameSocket:
                     code = CloseCode.TOO_LARGE if too_long else CloseCode.BAD_MESSAGE
                     raise ChannelError(code, str(received.data))
                 case _:
-                    raise SocketEnded("the connection was closed" if self._was_closed else "it broke off")
+                    raise SocketEnded(
+                        "the connection was closed" if self._was_closed_cleanly else "it broke off"
+                    )
 
-    async def close(self, code: CloseCode, reason: str, *, say: bool = True) -> None:
+    async def close(self, code: CloseCode, reason: str, *, notify_peer: bool = True) -> None:
         """Close within `close_seconds`; however it goes, the connection is gone afterwards.
 
-        With `say` a `close` message goes first, and what the other end had sent before it read that is passed
+        With `notify_peer` a `close` message goes first, and what the other end had sent before it read that
+        is passed
         over: to drop the connection with something unread could drop the message too (RFC 1122, 4.2.2.13).
         """
         try:
@@ -83,10 +86,10 @@ class FrameSocket:
                 SocketEnded, ChannelError, TimeoutError, OSError, RuntimeError, aiohttp.ClientError
             ):
                 async with asyncio.timeout(self._close_seconds):
-                    if say and not self._socket.closed:
+                    if notify_peer and not self._socket.closed:
                         await self.send(encode_message(Envelope(Close(code, reason))))
-                        await self._pass_over_the_rest()
-                    await self._socket.close(code=code, message=_shortened(reason))
+                        await self._drain_until_close()
+                    await self._socket.close(code=code, message=_truncate_reason(reason))
         finally:
             self._abort()
 
@@ -94,28 +97,28 @@ class FrameSocket:
         self._abort()
 
     @property
-    def _was_closed(self) -> bool:
+    def _was_closed_cleanly(self) -> bool:
         return self._socket.close_code not in (None, aiohttp.WSCloseCode.ABNORMAL_CLOSURE)
 
-    async def _on_control(self, received: aiohttp.WSMessage) -> None:
-        self._control += 1
-        if self._control > _CONTROL_IN_A_ROW:
+    async def _on_control_frame(self, received: aiohttp.WSMessage) -> None:
+        self._control_frame_count += 1
+        if self._control_frame_count > _MAX_CONTROL_FRAMES:
             raise ChannelError(CloseCode.OVER_BUDGET, "too many pings")
         if received.type is aiohttp.WSMsgType.PING:
             with contextlib.suppress(ConnectionError, RuntimeError):
                 await self._socket.pong(received.data)
 
-    async def _pass_over_the_rest(self) -> None:
+    async def _drain_until_close(self) -> None:
         with contextlib.suppress(SocketEnded, ChannelError):
-            while not _is_close(await self.receive()):
+            while not _is_close_message(await self.receive()):
                 continue
 
 
-def _shortened(reason: str) -> bytes:
-    return reason.encode()[:_REASON_BYTES].decode(errors="ignore").encode()
+def _truncate_reason(reason: str) -> bytes:
+    return reason.encode()[:_MAX_REASON_BYTES].decode(errors="ignore").encode()
 
 
-def _is_close(frame: bytes) -> bool:
+def _is_close_message(frame: bytes) -> bool:
     try:
         return isinstance(decode_message(frame, Stage.OPEN).message, Close)
     except ChannelError:

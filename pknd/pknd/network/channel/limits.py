@@ -22,20 +22,20 @@ class Limits:
     """Connecting and TLS, before the handshake: three retransmissions of a lost SYN."""
     ticket_seconds: float = 10.0
     """For the holder of a ticket to connect with it."""
-    unfinished: int = 32
+    max_handshakes: int = 32
     """Connections whose handshake is not finished, together."""
-    unfinished_per_network: int = 16
+    max_handshakes_per_network: int = 16
     """The same from one /24 or /64: half, so that one network cannot take all places."""
-    new_per_minute: int = 240
+    connections_per_minute: int = 240
     """Connections begun from one /24 or /64: a team restarting at once, not a flood."""
-    strangers: int = 32
+    max_strangers: int = 32
     """Connections that people outside the horizon opened, together."""
 
     send_seconds: float = 20.0
     """A peer that takes nothing for so long is dropped: a phone that changes networks is back sooner."""
     close_seconds: float = 1.0
     """For saying why a connection ends; the daemon stops within two."""
-    settle_seconds: float = 5.0
+    duplicate_seconds: float = 5.0
     """For the side that decides which of two connections stays."""
     ping_seconds: float = 30.0
     """Between pings: below what home routers keep an idle connection for (RFC 5382 asks for 124 minutes,
@@ -51,13 +51,13 @@ class Limits:
     inbox_frames: int = 256
     inbox_bytes: int = 4 * MIB
     """Waiting to be worked on; when it is full nothing more is read."""
-    replies_waiting: int = 16
+    max_queued_replies: int = 16
     """Replies to one request that wait for their reader; each is at most 256 KiB."""
     reply_stall_seconds: float = 10.0
     """When nobody takes a reply for so long, the request is given up and the others go on."""
-    outstanding: int = 32
+    max_open_requests: int = 32
     """Requests of one side that are not answered yet; more is a fault."""
-    answered_at_once: int = 8
+    max_concurrent_answers: int = 8
     """Requests of one peer that are worked on together; the others wait."""
 
     peer_burst: int = 64 * MIB
@@ -69,13 +69,13 @@ class Limits:
     frame_cost: int = KIB
     """What a frame costs on top of its bytes: decoding and dispatch."""
 
-    bulk_at_once: int = 4
+    bulk_per_peer: int = 4
     """Blocks that one peer may fetch at a time."""
-    bulk_from_close: int = 2
-    bulk_close_ms: float = 5.0
+    bulk_per_low_latency_peer: int = 2
+    bulk_low_latency_ms: float = 5.0
     """So many at a time from peers that are nearer than this: there it is processors that bytes wait for, and
     two more threads would only keep a new record waiting twice as long."""
-    bulk_in_all: int = 32
+    bulk_total: int = 32
     """Blocks that are given at a time, to all peers together; each is up to 1 MiB of memory."""
     bulk_to_strangers: int = 8
     """The same to people beyond the horizon together."""
@@ -84,8 +84,8 @@ class Limits:
     bulk_strangers_burst: int = 64 * MIB
     bulk_strangers_rate: int = 16 * MIB
     """Bytes of blocks given to strangers together: a film in minutes, and a fraction of a local network."""
-    bulk_refusals: int = 64
-    """Blocks refused in a row because of `bulk_at_once`; a peer that goes on asking is at fault. Ours asks
+    max_bulk_refusals: int = 64
+    """Blocks refused in a row because of `bulk_per_peer`; a peer that goes on asking is at fault. Ours asks
     for no more than it may have, and waits when it is refused all the same."""
     bulk_write_seconds: float = 20.0
     """For one piece to be taken."""

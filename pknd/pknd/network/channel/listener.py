@@ -18,9 +18,9 @@ from aiohttp.web_protocol import RequestHandler
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.network.channel.budgets import ArrivalBudgets
+from pknd.network.channel.budgets import HandshakeBudgets
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.route import DIALLED, Route
+from pknd.network.channel.route import DIALLED_ROUTE, Route
 from pknd.network.channel.tickets import Tickets, read_ticket
 
 CHANNEL_PATH = "/v1/channel"
@@ -29,12 +29,12 @@ _KEEP_ALIVE_SECONDS = 60.0
 """A connection for blocks may idle for so long."""
 _MAX_LINE_BYTES = 4096
 _MAX_HEADERS = 64
-_STOP_SECONDS = 0.3
+_SHUTDOWN_SECONDS = 0.3
 _MIN_TLS_SECONDS = 0.001
 
 
 class IncomingConnection:
-    """A connection from its arrival on. Until `settle` it counts as unfinished and has a deadline."""
+    """A connection from its arrival on. Until `end_handshake` it counts as unfinished and has a deadline."""
 
     def __init__(
         self,
@@ -42,32 +42,32 @@ class IncomingConnection:
         port: int,
         route: Route,
         deadline: float,
-        on_settled: Callable[[IncomingConnection], None],
+        on_handshake_over: Callable[[IncomingConnection], None],
     ) -> None:
         self.address = address
         self.port = port
         self.route = route
         self.deadline = deadline
-        self.settled = False
+        self.is_handshake_over = False
         self.transport: asyncio.Transport | None = None
-        self._on_settled = on_settled
+        self._on_handshake_over = on_handshake_over
 
-    def settle(self) -> None:
+    def end_handshake(self) -> None:
         """It has said who it is, or is gone."""
-        if not self.settled:
-            self.settled = True
-            self._on_settled(self)
+        if not self.is_handshake_over:
+            self.is_handshake_over = True
+            self._on_handshake_over(self)
 
     def abort(self) -> None:
         if self.transport is not None:
             self.transport.abort()
 
-    def refused(self, reason: str, level: LogLevel = LogLevel.INFO) -> None:
+    def log_refusal(self, reason: str, level: LogLevel = LogLevel.INFO) -> None:
         """Log why this connection came to nothing."""
         log.event("channel.refused", level, address=self.address, port=self.port, reason=reason)
 
 
-Answer = Callable[[web.BaseRequest, IncomingConnection], Awaitable[web.StreamResponse]]
+HttpHandler = Callable[[web.BaseRequest, IncomingConnection], Awaitable[web.StreamResponse]]
 
 
 class Listener:
@@ -77,8 +77,8 @@ class Listener:
         self,
         context: ssl.SSLContext,
         *,
-        on_channel: Answer,
-        on_block: Answer,
+        on_channel: HttpHandler,
+        on_block: HttpHandler,
         tickets: Tickets,
         clock: Callable[[], float],
         limits: Limits,
@@ -89,17 +89,17 @@ class Listener:
         self._tickets = tickets
         self._clock = clock
         self._limits = limits
-        self._arrivals = ArrivalBudgets(limits)
-        self._guests: dict[RequestHandler, IncomingConnection] = {}
+        self._handshake_budgets = HandshakeBudgets(limits)
+        self._incoming: dict[RequestHandler, IncomingConnection] = {}
         self._tasks = Tasks()
         self._servers: list[asyncio.Server] = []
-        self._http: _Http | None = None
+        self._http: _HttpServer | None = None
 
     async def start(self, sockets: Sequence[socket.socket]) -> None:
         loop = asyncio.get_running_loop()
-        self._http = self._http or _Http(
-            self._answer,
-            self._gone,
+        self._http = self._http or _HttpServer(
+            self._route_request,
+            self._on_connection_lost,
             access_log=None,
             logger=_HttpLog(),
             tcp_keepalive=False,
@@ -109,22 +109,26 @@ class Listener:
             max_field_size=_MAX_LINE_BYTES,
             max_headers=_MAX_HEADERS,
         )
-        for listening in sockets:
-            self._servers.append(await loop.create_server(lambda: _Doorway(self, DIALLED), sock=listening))
+        for server_socket in sockets:
+            self._servers.append(
+                await loop.create_server(lambda: _AcceptProtocol(self, DIALLED_ROUTE), sock=server_socket)
+            )
 
     async def adopt(self, connection: socket.socket, route: Route) -> None:
         """Treat a connection that was opened in another way like an accepted one."""
         if not self._servers:
             connection.close()
             return
-        await asyncio.get_running_loop().connect_accepted_socket(lambda: _Doorway(self, route), connection)
+        await asyncio.get_running_loop().connect_accepted_socket(
+            lambda: _AcceptProtocol(self, route), connection
+        )
 
     def stop_listening(self) -> None:
         """Let nobody in any more."""
         for server in self._servers:
             loop = server.get_loop()
-            for listening in server.sockets:
-                loop.remove_reader(listening)
+            for server_socket in server.sockets:
+                loop.remove_reader(server_socket)
             # asyncio leaks a connection that it accepted in the turn in which its server closes.
             loop.call_soon(server.close)
         self._servers.clear()
@@ -136,32 +140,36 @@ class Listener:
         await asyncio.sleep(0)
         await self._tasks.stop()
         if self._http is not None:
-            for guest in list(self._guests.values()):
-                if not guest.settled:
-                    guest.abort()
-            await self._http.shutdown(_STOP_SECONDS)
-            for guest in list(self._guests.values()):
+            for incoming in list(self._incoming.values()):
+                if not incoming.is_handshake_over:
+                    incoming.abort()
+            await self._http.shutdown(_SHUTDOWN_SECONDS)
+            for incoming in list(self._incoming.values()):
                 # The end of TLS is not waited for: whoever does not answer it would keep the connection.
-                guest.abort()
+                incoming.abort()
             await asyncio.sleep(0)
 
-    def arrived(self, transport: asyncio.Transport, route: Route) -> None:
+    def on_accepted(self, transport: asyncio.Transport, route: Route) -> None:
         """A connection was accepted; nothing was read from it yet."""
         peer = transport.get_extra_info("peername") or ("unknown", 0)
         address = str(peer[0]).removeprefix("::ffff:")
-        reason = self._arrivals.enter(address, self._clock()) if self._servers else "stopping"
+        reason = self._handshake_budgets.enter(address, self._clock()) if self._servers else "stopping"
         if reason is not None:
             log.event("channel.refused", LogLevel.DEBUG, address=address, port=int(peer[1]), reason=reason)
             transport.abort()
             return
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._limits.handshake_seconds
-        guest = IncomingConnection(
-            address, int(peer[1]), route, deadline, lambda guest: self._arrivals.leave(guest.address)
+        incoming = IncomingConnection(
+            address,
+            int(peer[1]),
+            route,
+            deadline,
+            lambda incoming: self._handshake_budgets.leave(incoming.address),
         )
-        self._tasks.begin(self._secure(transport, guest))
+        self._tasks.begin(self._start_tls(transport, incoming))
 
-    async def _secure(self, raw: asyncio.Transport, guest: IncomingConnection) -> None:
+    async def _start_tls(self, raw: asyncio.Transport, incoming: IncomingConnection) -> None:
         """TLS, then HTTP; whatever goes wrong ends in a line of the log."""
         if self._http is None:
             raw.abort()
@@ -170,87 +178,89 @@ class Listener:
         loop = asyncio.get_running_loop()
         transport: asyncio.Transport | None = None
         try:
-            if await self._took_ticket(raw, guest):
+            if await self._handle_ticket(raw, incoming):
                 return
             transport = await loop.start_tls(
                 raw,
                 handler,
                 self._context,
                 server_side=True,
-                ssl_handshake_timeout=max(guest.deadline - loop.time(), _MIN_TLS_SECONDS),
+                ssl_handshake_timeout=max(incoming.deadline - loop.time(), _MIN_TLS_SECONDS),
                 ssl_shutdown_timeout=self._limits.close_seconds,
             )
         except (OSError, EOFError) as error:
-            guest.refused(_tls_reason(error))
+            incoming.log_refusal(_describe_tls_error(error))
         finally:
             if transport is None:
                 raw.abort()
-                guest.settle()
+                incoming.end_handshake()
         if transport is None:
             return
         # Early releases of Python 3.11 cannot abort a TLS transport that was closed twice.
-        guest.transport = raw
-        self._guests[handler] = guest
+        incoming.transport = raw
+        self._incoming[handler] = incoming
         handler.connection_made(transport)
-        loop.call_at(guest.deadline, self._late, guest)
+        loop.call_at(incoming.deadline, self._enforce_deadline, incoming)
 
-    async def _took_ticket(self, raw: asyncio.Transport, guest: IncomingConnection) -> bool:
+    async def _handle_ticket(self, raw: asyncio.Transport, incoming: IncomingConnection) -> bool:
         """Hand on or refuse a connection that begins with a ticket. Return False for all others."""
         with raw.get_extra_info("socket").dup() as connection:
-            async with asyncio.timeout_at(guest.deadline):
-                shown = await read_ticket(connection)
-            if shown is not None and not self._tickets.redeem(shown, connection):
-                guest.refused("no valid ticket")
-        return shown is not None
+            async with asyncio.timeout_at(incoming.deadline):
+                ticket = await read_ticket(connection)
+            if ticket is not None and not self._tickets.redeem(ticket, connection):
+                incoming.log_refusal("no valid ticket")
+        return ticket is not None
 
-    def _late(self, guest: IncomingConnection) -> None:
+    def _enforce_deadline(self, incoming: IncomingConnection) -> None:
         # A channel's handshake has the same deadline and says why it ends; it is given time for that.
-        if guest.settled or guest.transport is None or guest.transport.is_closing():
+        if incoming.is_handshake_over or incoming.transport is None or incoming.transport.is_closing():
             return
-        if asyncio.get_running_loop().time() < guest.deadline + self._limits.close_seconds:
-            asyncio.get_running_loop().call_later(2 * self._limits.close_seconds, self._late, guest)
+        if asyncio.get_running_loop().time() < incoming.deadline + self._limits.close_seconds:
+            asyncio.get_running_loop().call_later(
+                2 * self._limits.close_seconds, self._enforce_deadline, incoming
+            )
             return
-        guest.refused("it did not say in time who it is")
-        guest.abort()
+        incoming.log_refusal("it did not say in time who it is")
+        incoming.abort()
 
-    def _gone(self, handler: RequestHandler) -> None:
-        guest = self._guests.pop(handler, None)
-        if guest is not None:
-            guest.settle()
+    def _on_connection_lost(self, handler: RequestHandler) -> None:
+        incoming = self._incoming.pop(handler, None)
+        if incoming is not None:
+            incoming.end_handshake()
 
-    async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
-        guest = self._guests.get(request.protocol)
-        if guest is None:
+    async def _route_request(self, request: web.BaseRequest) -> web.StreamResponse:
+        incoming = self._incoming.get(request.protocol)
+        if incoming is None:
             raise ConnectionResetError
         try:
             if request.method == "GET" and request.rel_url.raw_path == CHANNEL_PATH:
-                return await self._on_channel(request, guest)
+                return await self._on_channel(request, incoming)
             if request.method == "GET" and request.rel_url.raw_path.startswith(BLOCKS_PATH):
-                return await self._on_block(request, guest)
+                return await self._on_block(request, incoming)
         except (web.HTTPException, ConnectionError, TimeoutError) as error:
             reason = error.reason if isinstance(error, web.HTTPException) else str(error)
-            guest.refused(reason or type(error).__name__, LogLevel.DEBUG)
-            return _ending(400)
+            incoming.log_refusal(reason or type(error).__name__, LogLevel.DEBUG)
+            return _closing_response(400)
         except Exception as error:
-            log.failure("channel.fault", error, address=guest.address)
-            return _ending(500)
-        if not guest.settled:
-            guest.refused("not a request of this protocol")
-        return _ending(404)
+            log.failure("channel.fault", error, address=incoming.address)
+            return _closing_response(500)
+        if not incoming.is_handshake_over:
+            incoming.log_refusal("not a request of this protocol")
+        return _closing_response(404)
 
 
-def plain(status: int) -> web.Response:
+def empty_response(status: int) -> web.Response:
     """An answer without content, and without naming the software."""
     return web.Response(status=status, headers={"Server": "pkn"})
 
 
-def _ending(status: int) -> web.Response:
-    response = plain(status)
+def _closing_response(status: int) -> web.Response:
+    response = empty_response(status)
     response.force_close()
     return response
 
 
-def _tls_reason(error: Exception) -> str:
+def _describe_tls_error(error: Exception) -> str:
     if isinstance(error, ssl.SSLError):
         return f"no TLS 1.3: {(error.reason or str(error)).lower().replace('_', ' ')}"
     if isinstance(error, ConnectionAbortedError | TimeoutError):
@@ -258,7 +268,7 @@ def _tls_reason(error: Exception) -> str:
     return "it went away before TLS was set up"
 
 
-class _Doorway(asyncio.Protocol):
+class _AcceptProtocol(asyncio.Protocol):
     """Hands an accepted connection on, before anything is read."""
 
     def __init__(self, listener: Listener, route: Route) -> None:
@@ -270,24 +280,24 @@ class _Doorway(asyncio.Protocol):
         # Early releases of Python 3.11, as in Debian 12, begin to read in spite of a pause at this point.
         # The next turn of the loop still comes before the first read.
         asyncio.get_running_loop().call_soon(accepted.pause_reading)
-        self._listener.arrived(accepted, self._route)
+        self._listener.on_accepted(accepted, self._route)
 
 
-class _Http(web.Server):
+class _HttpServer(web.Server):
     """aiohttp's low-level server, fed with connections that have TLS already."""
 
     def __init__(
         self,
         handler: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]],
-        gone: Callable[[RequestHandler], None],
+        on_lost: Callable[[RequestHandler], None],
         **settings: Any,
     ) -> None:
         super().__init__(handler, **settings)
-        self._gone = gone
+        self._on_lost = on_lost
 
     def connection_lost(self, handler: RequestHandler, exc: BaseException | None = None) -> None:
         super().connection_lost(handler, exc)
-        self._gone(handler)
+        self._on_lost(handler)
 
 
 class _HttpLog(logging.LoggerAdapter[logging.Logger]):
@@ -297,12 +307,12 @@ class _HttpLog(logging.LoggerAdapter[logging.Logger]):
         super().__init__(logging.getLogger("pkn.http"))
 
     def debug(self, msg: object, *args: object, **kwargs: Any) -> None:
-        self._tell(msg, kwargs)
+        self._log_event(msg, kwargs)
 
     def exception(self, msg: object, *args: object, exc_info: Any = True, **kwargs: Any) -> None:
-        self._tell(msg, {"exc_info": exc_info})
+        self._log_event(msg, {"exc_info": exc_info})
 
-    def _tell(self, msg: object, kwargs: dict[str, Any]) -> None:
+    def _log_event(self, msg: object, kwargs: dict[str, Any]) -> None:
         error = kwargs.get("exc_info")
         if isinstance(error, BaseException):
             log.event("channel.refused", reason=f"not HTTP: {type(error).__name__}")

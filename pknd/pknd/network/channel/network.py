@@ -29,22 +29,22 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.tasks import Tasks
+from pknd.network.channel.block_sink import BlockSink
 from pknd.network.channel.blocks import BlockServer
-from pknd.network.channel.budgets import Bucket, Meter
+from pknd.network.channel.budgets import TokenBucket, TrafficMeter
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
-from pknd.network.channel.dial import DENIED, NONCE_BYTES, DialClient, FindTunnel, Turn
+from pknd.network.channel.dial import DENIED_NOTICE, NONCE_BYTES, AwaitTurn, DialClient, FindTunnel
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
-from pknd.network.channel.greeting import greet_client, refuse
+from pknd.network.channel.handshake_io import close_failed_handshake, run_server_handshake
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import IncomingConnection, Listener
 from pknd.network.channel.pinned import BlockSource
-from pknd.network.channel.ports import AddressAbsent, listening_sockets
+from pknd.network.channel.ports import AddressUnavailable, open_listening_sockets
 from pknd.network.channel.ports import PortInUse as PortInUse
-from pknd.network.channel.receiving import Receiving
-from pknd.network.channel.registry import Registry
-from pknd.network.channel.route import DIALLED, Route, Way
+from pknd.network.channel.registry import ConnectionRegistry
+from pknd.network.channel.route import DIALLED_ROUTE, Route, RouteKind
 from pknd.network.channel.tickets import Tickets
 from pknd.network.channel.tls import make_certificate, server_context
 from pknd.storage.config.settings import Listen
@@ -52,52 +52,52 @@ from pknd.storage.config.settings import Listen
 _TOKEN_BYTES = 32
 _ADMISSION_SECONDS = 20.0
 """Time in which a guest of a hidden machine shows an invitation."""
-HIDDEN = "pkn there answers only people whom it knows or has invited"
+HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
 
 
-class Gate(Protocol):
+class StrangerGate(Protocol):
     """The decisions of a machine that may hide from strangers."""
 
-    def shuts_out(self, author: AuthorId) -> bool: ...
+    def is_shut_out(self, author: AuthorId) -> bool: ...
 
     async def expects_guests(self) -> bool: ...
 
     async def admit(self, peer: PeerAuthenticated, request: m.Join) -> m.Joined: ...
 
 
-class Handlers(Protocol):
+class ChannelHandlers(Protocol):
     """Reactions to connections, messages and requests of peers."""
 
-    def refusal(self, peer: PeerAuthenticated) -> str | None:
+    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
         """Say why a peer is refused; None if it is welcome."""
 
     def is_near(self, author: AuthorId) -> bool:
         """Tell whether an author is within the horizon."""
         ...
 
-    async def device_block(self, device: DeviceId) -> bytes | None:
+    async def read_device_record(self, device: DeviceId) -> bytes | None:
         """Return the `device` record of a device, if it is held."""
 
-    def told_time(self, device: DeviceId, time_ms: int) -> None:
+    def on_peer_time(self, device: DeviceId, time_ms: int) -> None:
         """Note the time (ms since 1970) that a dialled listener has told."""
 
     async def serve(self, connection: Connection) -> None:
         """Work on a connection as long as it lives; cancelled with it."""
 
-    async def message(self, connection: Connection, message: m.Message) -> None:
+    async def on_message(self, connection: Connection, message: m.Message) -> None:
         """Take a message that is no request. The next one waits until this returns."""
 
-    def request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
+    def on_request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         """Answer a request."""
         ...
 
-    async def block(self, connection: Connection, cid: Cid) -> bytes | None:
+    async def read_block(self, connection: Connection, cid: Cid) -> bytes | None:
         """Return a block that the peer may see."""
 
-    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
+    def on_violation(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
         """Note that a peer broke the protocol."""
 
-    def ended(self, connection: Connection) -> None:
+    def on_disconnected(self, connection: Connection) -> None:
         """Note the end of a connection."""
 
 
@@ -122,24 +122,28 @@ class Network:
         find_tunnel: FindTunnel | None = None,
     ) -> None:
         self.find_tunnel = find_tunnel
-        chosen = limits if limits is not None else Limits()
-        self._limits = replace(chosen, handshake_seconds=handshake_seconds or chosen.handshake_seconds)
+        base_limits = limits if limits is not None else Limits()
+        self._limits = replace(
+            base_limits, handshake_seconds=handshake_seconds or base_limits.handshake_seconds
+        )
         self.port = 0
         self.addresses: tuple[str, ...] = ()
         self._certificate = make_certificate(device_key)
-        least, greatest = versions
+        min_version, max_version = versions
         self._local = Local(
-            author, device_key, device_record, agent, self._certificate.digest, 0, least, greatest
+            author, device_key, device_record, agent, self._certificate.digest, 0, min_version, max_version
         )
         self._device = DeviceId(device_key.public)
         self._random_bytes = random_bytes
         self._clock = clock
-        self._handlers: Handlers
-        self._strangers = Bucket(self._limits.strangers_burst, self._limits.strangers_rate, clock())
-        self._registry = Registry(self._device, self._limits)
-        self._blocks = BlockServer(
+        self._handlers: ChannelHandlers
+        self._stranger_bucket = TokenBucket(
+            self._limits.strangers_burst, self._limits.strangers_rate, clock()
+        )
+        self._registry = ConnectionRegistry(self._device, self._limits)
+        self._block_server = BlockServer(
             self._registry,
-            lambda connection, cid: self._handlers.block(connection, cid),
+            lambda connection, cid: self._handlers.read_block(connection, cid),
             lambda author: self._handlers.is_near(author),
             self._limits,
             clock,
@@ -147,22 +151,22 @@ class Network:
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
         self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
         """Opens a connection for blocks to a peer that may be behind a router."""
-        self.is_denied: Callable[[], bool] = lambda: False
+        self.is_lan_denied: Callable[[], bool] = lambda: False
         """Tells whether the system denies this program the local network."""
-        self.absent: Listen | None = None
+        self.pending_address: Listen | None = None
         """The address to listen on, while this machine lacks it."""
-        self.gate: Gate | None = None
-        self._at_gate = 0
+        self.gate: StrangerGate | None = None
+        self._awaiting_admission = 0
         self._listener = Listener(
             server_context(self._certificate, random_bytes=random_bytes),
             on_channel=self._accept,
-            on_block=self._blocks.answer,
+            on_block=self._block_server.handle_request,
             tickets=self.tickets,
             clock=clock,
             limits=self._limits,
         )
         self._tasks = Tasks()
-        self._running: _Running | None = None
+        self._clients: _Clients | None = None
 
     @property
     def connections(self) -> dict[DeviceId, Connection]:
@@ -172,11 +176,11 @@ class Network:
     def is_connected(self, device: DeviceId) -> bool:
         return device in self._registry.connections
 
-    def authors(self) -> frozenset[AuthorId]:
+    def connected_authors(self) -> frozenset[AuthorId]:
         """Return the authors of all connected devices."""
         return frozenset(connection.peer.author for connection in self.connections.values())
 
-    async def start(self, listen: Listen, handlers: Handlers, *, may_wait: bool = False) -> None:
+    async def start(self, listen: Listen, handlers: ChannelHandlers, *, may_wait: bool = False) -> None:
         """Listen, and let `handlers` react to peers. `may_wait` leaves an absent address to `listen`.
 
         Raises:
@@ -185,34 +189,34 @@ class Network:
         self._handlers = handlers
         try:
             await self.listen(listen)
-        except AddressAbsent:
+        except AddressUnavailable:
             if not may_wait:
                 raise
-            self.absent, self.port = listen, listen.port
+            self.pending_address, self.port = listen, listen.port
             self._local = replace(self._local, port=self.port)
-        dialling = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
-        self._running = _Running(dialling, BulkClient(self._limits))
+        dial_client = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
+        self._clients = _Clients(dial_client, BulkClient(self._limits))
 
     async def listen(self, listen: Listen) -> None:
         """Open the listener; raises PortInUse."""
-        sockets = listening_sockets(listen)
-        self.absent, self.port = None, sockets[0].getsockname()[1]
-        self.addresses = tuple(_shown(listening.getsockname()) for listening in sockets)
+        sockets = open_listening_sockets(listen)
+        self.pending_address, self.port = None, sockets[0].getsockname()[1]
+        self.addresses = tuple(_format_address(server_socket.getsockname()) for server_socket in sockets)
         self._local = replace(self._local, port=self.port)
         await self._listener.start(sockets)
         log.event("network.listening", addresses=self.addresses)
 
     async def stop(self) -> None:
         """End all connections, telling the peers, and stop listening."""
-        running, self._running = self._running, None
+        clients, self._clients = self._clients, None
         self._listener.stop_listening()
         for connection in self._registry:
             await connection.close(CloseCode.GOING_AWAY, "stopping")
         await self._tasks.stop(grace=self._limits.close_seconds)
         await self._listener.stop()
-        if running is not None:
-            await running.dialling.close()
-            await running.bulk.close()
+        if clients is not None:
+            await clients.dial_client.close()
+            await clients.bulk_client.close()
 
     async def dial(
         self,
@@ -221,7 +225,7 @@ class Network:
         *,
         expected: DeviceId | None = None,
         person: AuthorId | None = None,
-        turn: Turn | None = None,
+        await_turn: AwaitTurn | None = None,
     ) -> Connection:
         """Connect to a device and authenticate it. Return the present connection if there is one.
 
@@ -229,11 +233,11 @@ class Network:
             ChannelError: refused, with the reason. OSError, TimeoutError: no answer.
         """
         try:
-            return await self._dial(host, port, expected, DIALLED, None, person, turn)
+            return await self._dial(host, port, expected, DIALLED_ROUTE, None, person, await_turn)
         except ConnectionError as error:
             # macOS words its denial as a missing route.
-            if NoticeCode.NO_ROUTE.marks(*error.args) and not is_public(host) and self.is_denied():
-                raise ConnectionError(DENIED) from error
+            if NoticeCode.NO_ROUTE.marks(*error.args) and not is_public(host) and self.is_lan_denied():
+                raise ConnectionError(DENIED_NOTICE) from error
             raise
 
     async def dial_over(self, connection: socket.socket, route: Route) -> Connection:
@@ -253,28 +257,28 @@ class Network:
         port: int,
         expected: DeviceId | None,
         route: Route,
-        over: socket.socket | None,
+        connected_socket: socket.socket | None,
         person: AuthorId | None = None,
-        turn: Turn | None = None,
+        await_turn: AwaitTurn | None = None,
     ) -> Connection:
-        if self._running is None:
+        if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
         token = self._random_bytes(_TOKEN_BYTES)
-        dialled = await self._running.dialling.dial(
+        dialled = await self._clients.dial_client.dial(
             host,
             port,
             local=self._local,
             token=token,
-            expected=expected,
+            expected_device=expected,
             person=person,
-            turn=turn,
-            known=self._handlers.device_block,
-            check=partial(self._check_welcome, route),
-            over=None if over is None else over.dup(),
+            await_turn=await_turn,
+            find_device_record=self._handlers.read_device_record,
+            check_peer=partial(self._check_peer, route),
+            connected_socket=None if connected_socket is None else connected_socket.dup(),
         )
         if dialled.time_ms is not None:
-            self._handlers.told_time(dialled.peer.device, dialled.time_ms)
-        connection = self._connection(
+            self._handlers.on_peer_time(dialled.peer.device, dialled.time_ms)
+        connection = self._create_connection(
             dialled.socket,
             dialled.peer,
             dialled.address,
@@ -283,9 +287,9 @@ class Network:
             remote=(host, port),
             token=token,
         )
-        entered: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
-        self._tasks.begin(self._attend(connection, entered))
-        return await entered
+        registered: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
+        self._tasks.begin(self._register_and_run(connection, registered))
+        return await registered
 
     async def drop(self, device: DeviceId, reason: str) -> None:
         """Close the connection to a device, as one that is too many."""
@@ -293,17 +297,17 @@ class Network:
         if connection is not None:
             await connection.close(CloseCode.TOO_MANY, reason)
 
-    def check(self, device: DeviceId) -> None:
+    def check_connection(self, device: DeviceId) -> None:
         """Check soon whether the connection to a device still lives."""
         if connection := self.connections.get(device):
-            connection.check()
+            connection.check_alive()
 
-    def check_all(self) -> None:
+    def check_connections(self) -> None:
         """Check soon which connections still live, after waking or when the network has changed."""
         for connection in self._registry:
-            connection.check()
+            connection.check_alive()
 
-    async def _accept(self, request: web.BaseRequest, guest: IncomingConnection) -> web.StreamResponse:
+    async def _accept(self, request: web.BaseRequest, incoming: IncomingConnection) -> web.StreamResponse:
         websocket = web.WebSocketResponse(
             compress=False,
             autoping=False,
@@ -312,59 +316,68 @@ class Network:
         )
         websocket.headers["Server"] = "pkn"
         await websocket.prepare(request)
-        frames = FrameSocket(websocket, guest.abort, close_seconds=self._limits.close_seconds)
+        frames = FrameSocket(websocket, incoming.abort, close_seconds=self._limits.close_seconds)
         token = self._random_bytes(_TOKEN_BYTES)
         handshake = ServerHandshake(self._local, nonce=self._random_bytes(NONCE_BYTES), token=token)
         try:
-            async with asyncio.timeout_at(guest.deadline):
-                peer = await greet_client(
-                    frames, handshake, partial(self._check_guest, guest.route), self._check_claim
+            async with asyncio.timeout_at(incoming.deadline):
+                peer = await run_server_handshake(
+                    frames,
+                    handshake,
+                    partial(self._check_incoming_peer, incoming.route),
+                    self._check_claimed_author,
                 )
         except (ChannelError, SocketEnded, TimeoutError) as error:
-            guest.refused(await refuse(frames, error))
+            incoming.log_refusal(await close_failed_handshake(frames, error))
             return websocket
-        guest.settle()
-        remote = (guest.address, guest.port)
-        connection = self._connection(
-            frames, peer, guest.address, guest.route, outbound=False, remote=remote, token=token
+        incoming.end_handshake()
+        remote = (incoming.address, incoming.port)
+        connection = self._create_connection(
+            frames, peer, incoming.address, incoming.route, outbound=False, remote=remote, token=token
         )
-        if self.gate and self.gate.shuts_out(peer.author) and not await self._admitted(connection, self.gate):
-            await connection.refuse(ConnectionEnd(CloseCode.BLOCKED, HIDDEN))
+        if (
+            self.gate
+            and self.gate.is_shut_out(peer.author)
+            and not await self._await_admission(connection, self.gate)
+        ):
+            await connection.refuse(ConnectionEnd(CloseCode.BLOCKED, HIDDEN_REASON))
             return websocket
         # A task of its own, so that the end of the request does not cut the connection's last words short.
-        task = self._tasks.begin(self._attend(connection, None))
+        task = self._tasks.begin(self._register_and_run(connection, None))
         await asyncio.wait((task,))
         return websocket
 
-    async def _check_claim(self, author: AuthorId) -> None:
-        if self.gate and self.gate.shuts_out(author) and not await self.gate.expects_guests():
-            raise ChannelError(CloseCode.BLOCKED, HIDDEN)
+    async def _check_claimed_author(self, author: AuthorId) -> None:
+        if self.gate and self.gate.is_shut_out(author) and not await self.gate.expects_guests():
+            raise ChannelError(CloseCode.BLOCKED, HIDDEN_REASON)
 
-    async def _admitted(self, connection: Connection, gate: Gate) -> bool:
+    async def _await_admission(self, connection: Connection, gate: StrangerGate) -> bool:
         """Wait for a stranger's invitation. No service knows the connection yet, so it learns nothing."""
-        if self._at_gate >= self._limits.strangers:
+        if self._awaiting_admission >= self._limits.max_strangers:
             return False
-        self._at_gate += 1
+        self._awaiting_admission += 1
         try:
             async with asyncio.timeout(_ADMISSION_SECONDS):
                 await connection.await_admission(partial(gate.admit, connection.peer))
         except (ChannelError, SocketEnded, TimeoutError):
             return False
         finally:
-            self._at_gate -= 1
-        return self._running is not None
+            self._awaiting_admission -= 1
+        return self._clients is not None
 
-    async def _attend(self, connection: Connection, entered: asyncio.Future[Connection] | None) -> None:
+    async def _register_and_run(
+        self, connection: Connection, registered: asyncio.Future[Connection] | None
+    ) -> None:
         """Serve a connection until it ends, if it is the one that stays."""
         try:
-            kept = await self._registry.enter(connection, now=self._clock())
+            winner = await self._registry.register(connection, now=self._clock())
         except BaseException:
-            if entered is not None:
-                entered.cancel()
+            if registered is not None:
+                registered.cancel()
             raise
-        if entered is not None and not entered.done():
-            entered.set_result(kept)
-        if kept is not connection:
+        if registered is not None and not registered.done():
+            registered.set_result(winner)
+        if winner is not connection:
             log.event("peer.duplicate", LogLevel.DEBUG, device=connection.peer.device.hex()[:16])
             return
         device = connection.peer.device.hex()[:16]
@@ -373,11 +386,14 @@ class Network:
             device=device,
             address=connection.remote[0],
             outbound=connection.outbound,
-            way=connection.route.way.value,
+            way=connection.route.kind.value,
         )
         handlers = self._handlers
         end = await connection.run(
-            handlers.serve, handlers.request, handlers.message, lambda: self._on_end(connection, handlers)
+            handlers.serve,
+            handlers.on_request,
+            handlers.on_message,
+            lambda: self._on_end(connection, handlers),
         )
         log.event(
             "peer.disconnected",
@@ -388,32 +404,32 @@ class Network:
             by_peer=end.by_peer,
         )
 
-    def _on_end(self, connection: Connection, handlers: Handlers) -> None:
-        self._registry.leave(connection)
+    def _on_end(self, connection: Connection, handlers: ChannelHandlers) -> None:
+        self._registry.unregister(connection)
         if connection.ended is not None and connection.ended.is_violation:
-            handlers.violated(connection.peer, connection.ended)
-        handlers.ended(connection)
+            handlers.on_violation(connection.peer, connection.ended)
+        handlers.on_disconnected(connection)
 
-    def _check_guest(self, route: Route, peer: PeerAuthenticated) -> None:
-        self._check_welcome(route, peer)
+    def _check_incoming_peer(self, route: Route, peer: PeerAuthenticated) -> None:
+        self._check_peer(route, peer)
         if self._handlers.is_near(peer.author) or peer.device in self.connections:
             return
         strangers = sum(
             not connection.outbound and not self._handlers.is_near(connection.peer.author)
             for connection in self._registry
         )
-        if strangers >= self._limits.strangers:
+        if strangers >= self._limits.max_strangers:
             raise ChannelError(CloseCode.TOO_MANY, "too many strangers are connected; try later")
 
-    def _check_welcome(self, route: Route, peer: PeerAuthenticated) -> None:
-        route.check(peer)
-        if self._running is None:
+    def _check_peer(self, route: Route, peer: PeerAuthenticated) -> None:
+        route.check_peer(peer)
+        if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "stopping")
-        reason = self._handlers.refusal(peer)
+        reason = self._handlers.refusal_reason(peer)
         if reason is not None:
             raise ChannelError(CloseCode.BLOCKED, reason)
 
-    def _connection(
+    def _create_connection(
         self,
         frames: FrameSocket,
         peer: PeerAuthenticated,
@@ -424,7 +440,7 @@ class Network:
         remote: tuple[str, int],
         token: bytes,
     ) -> Connection:
-        shared = None if self._handlers.is_near(peer.author) else self._strangers
+        shared_bucket = None if self._handlers.is_near(peer.author) else self._stranger_bucket
         return Connection(
             frames,
             peer,
@@ -433,65 +449,69 @@ class Network:
             address=address,
             route=route,
             own_token=token,
-            fetch=self._fetch,
-            receive=self._receive,
-            meter=Meter(self._limits, self._clock(), shared),
+            fetch=self._fetch_block,
+            receive=self._receive_block,
+            meter=TrafficMeter(self._limits, self._clock(), shared_bucket),
             clock=self._clock,
             limits=self._limits,
         )
 
-    async def _fetch(self, connection: Connection, cid: Cid, most_bytes: int) -> bytes | None:
-        bulk, source = self._bulk_of(connection)
-        is_close, alive = connection.is_close, lambda: not connection.closed
-        return await bulk.fetch(source, cid, most_bytes=most_bytes, alive=alive, is_close=is_close)
+    async def _fetch_block(self, connection: Connection, cid: Cid, max_bytes: int) -> bytes | None:
+        bulk, source = self._bulk_client_and_source(connection)
+        is_low_latency, is_alive = connection.is_low_latency, lambda: not connection.closed
+        return await bulk.fetch(
+            source, cid, max_bytes=max_bytes, is_alive=is_alive, is_low_latency=is_low_latency
+        )
 
-    async def _receive(self, connection: Connection, cid: Cid, into: Receiving) -> bool:
-        bulk, source = self._bulk_of(connection)
-        is_close, alive = connection.is_close, lambda: not connection.closed
-        return await bulk.receive(source, cid, into, alive=alive, is_close=is_close)
+    async def _receive_block(self, connection: Connection, cid: Cid, sink: BlockSink) -> bool:
+        bulk, source = self._bulk_client_and_source(connection)
+        is_low_latency, is_alive = connection.is_low_latency, lambda: not connection.closed
+        return await bulk.receive(source, cid, sink, is_alive=is_alive, is_low_latency=is_low_latency)
 
-    def _bulk_of(self, connection: Connection) -> tuple[BulkClient, BlockSource]:
+    def _bulk_client_and_source(self, connection: Connection) -> tuple[BulkClient, BlockSource]:
         port = connection.remote[1] if connection.outbound else connection.peer.port
-        if self._running is None or port == 0:
+        if self._clients is None or port == 0:
             raise ConnectionClosed("blocks cannot be had there")
         source = BlockSource(connection.address, port, connection.peer.certificate, connection.peer.token)
-        can_be_dialled = connection.route.way is Way.DIALLED and (
+        can_be_dialled = connection.route.kind is RouteKind.DIALLED and (
             connection.outbound or is_loopback(connection.address)
         )
         if self.open_socket is not None and (connection.route.tunnel or not can_be_dialled):
-            opener = partial(_from_thread, asyncio.get_running_loop(), partial(self.open_socket, connection))
+            opener = partial(
+                _open_socket_threadsafe, asyncio.get_running_loop(), partial(self.open_socket, connection)
+            )
             source = replace(source, opener=opener, is_relayed=connection.is_relayed)
-        return self._running.bulk, source
+        return self._clients.bulk_client, source
 
 
 @value_class
-class _Running:
+class _Clients:
     """What is there between `start` and `stop`."""
 
-    dialling: DialClient
-    bulk: BulkClient
+    dial_client: DialClient
+    bulk_client: BulkClient
 
 
-def _from_thread(
-    loop: asyncio.AbstractEventLoop, begin: Callable[[], asyncio.Task[socket.socket]]
+def _open_socket_threadsafe(
+    loop: asyncio.AbstractEventLoop, start_opening: Callable[[], asyncio.Task[socket.socket]]
 ) -> Future[socket.socket]:
     """Have the loop open a socket. If the thread gives up meanwhile, the socket is closed."""
-    opening: Future[socket.socket] = Future()
+    future: Future[socket.socket] = Future()
 
     def hand_over(task: asyncio.Task[socket.socket]) -> None:
         error = ConnectionAbortedError("stopping") if task.cancelled() else task.exception()
-        if not opening.set_running_or_notify_cancel():
+        if not future.set_running_or_notify_cancel():
             if error is None:
                 task.result().close()
         elif error is None:
-            opening.set_result(task.result())
+            future.set_result(task.result())
         else:
-            opening.set_exception(error)
+            future.set_exception(error)
 
-    loop.call_soon_threadsafe(lambda: begin().add_done_callback(hand_over))
-    return opening
+    loop.call_soon_threadsafe(lambda: start_opening().add_done_callback(hand_over))
+    return future
 
 
-def _shown(address: tuple[str, int]) -> str:
+def _format_address(address: tuple[str, int]) -> str:
     host, port = address[:2]
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -57,31 +57,31 @@ class PinnedConnection:
         self._context = context
         self._limits = limits
         self._tls: ssl.SSLSocket | None = None
-        self._abortable: socket.socket | None = None
-        self._opening: Future[socket.socket] | None = None
+        self._abortable_socket: socket.socket | None = None
+        self._socket_future: Future[socket.socket] | None = None
         self._aborted = False
         self._body: _Body | None = None
 
     @property
     def is_reusable(self) -> bool:
         """Whether the last answer was read to its end and another request may follow."""
-        return self._body is not None and self._body.frees_connection and not self._aborted
+        return self._body is not None and self._body.allows_reuse and not self._aborted
 
-    def ask(self, path: str, headers: Mapping[str, str]) -> ReplyHead:
+    def send_request(self, path: str, headers: Mapping[str, str]) -> ReplyHead:
         """Send a request; the answer up to its body.
 
         Raises:
             WrongCertificate, BadReply, OSError.
         """
         if self._tls is None:
-            self._tls = self._connected()
+            self._tls = self._connect_and_verify()
         self._body = None
         self._tls.sendall(request_head("GET", path, headers))
         self.was_used = True
-        head, beginning = _read_head(self._tls)
+        head, body_start = _read_head(self._tls)
         if "transfer-encoding" in head.headers or "content-encoding" in head.headers:
             raise BadReply("an encoding that was not asked for")
-        self._body = _Body(self._tls, head, beginning)
+        self._body = _Body(self._tls, head, body_start)
         return head
 
     def read_into(self, buffer: memoryview) -> int:
@@ -99,16 +99,16 @@ class PinnedConnection:
     def abort(self) -> None:
         """From another thread: whatever waits on the socket ends. The descriptor stays open until `close`."""
         self._aborted = True
-        if self._opening is not None:
-            self._opening.cancel()
-        if self._abortable is not None:
+        if self._socket_future is not None:
+            self._socket_future.cancel()
+        if self._abortable_socket is not None:
             with contextlib.suppress(OSError):
                 # Of the class below: TLS has a `shutdown` that forgets its state under the reader's feet.
-                socket.socket.shutdown(self._abortable, socket.SHUT_RDWR)
+                socket.socket.shutdown(self._abortable_socket, socket.SHUT_RDWR)
 
-    def _connected(self) -> ssl.SSLSocket:
+    def _connect_and_verify(self) -> ssl.SSLSocket:
         """TLS to the source; its certificate is looked at before anything is sent."""
-        tls = self._secured()
+        tls = self._open_tls()
         certificate = tls.getpeercert(binary_form=True)
         if certificate is None or sha256(certificate).digest() != self.source.certificate:
             tls.close()
@@ -116,12 +116,12 @@ class PinnedConnection:
         tls.settimeout(self._limits.bulk_read_seconds)
         return tls
 
-    def _secured(self) -> ssl.SSLSocket:
-        with self._dialled() if self.source.opener is None else self._opened(self.source.opener()) as raw:
+    def _open_tls(self) -> ssl.SSLSocket:
+        with self._dial() if self.source.opener is None else self._await_socket(self.source.opener()) as raw:
             raw.settimeout(self._limits.bulk_connect_seconds)
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             tls = self._context.wrap_socket(raw, do_handshake_on_connect=False)
-        self._watch(tls)
+        self._make_abortable(tls)
         try:
             tls.do_handshake()
         except BaseException:
@@ -129,35 +129,35 @@ class PinnedConnection:
             raise
         return tls
 
-    def _opened(self, opening: Future[socket.socket]) -> socket.socket:
-        self._opening = opening
+    def _await_socket(self, future: Future[socket.socket]) -> socket.socket:
+        self._socket_future = future
         if self._aborted:
-            opening.cancel()
+            future.cancel()
         try:
-            return opening.result()
+            return future.result()
         except CancelledError:
             raise ConnectionAbortedError("given up") from None
 
-    def _dialled(self) -> socket.socket:
-        problem: OSError | None = None
-        found = socket.getaddrinfo(self.source.host, self.source.port, type=socket.SOCK_STREAM)
-        for family, kind, protocol, _, address in found:
+    def _dial(self) -> socket.socket:
+        last_error: OSError | None = None
+        addresses = socket.getaddrinfo(self.source.host, self.source.port, type=socket.SOCK_STREAM)
+        for family, kind, protocol, _, address in addresses:
             raw = socket.socket(family, kind, protocol)
-            self._watch(raw)
+            self._make_abortable(raw)
             try:
                 raw.settimeout(self._limits.bulk_connect_seconds)
                 raw.connect(address)
             except OSError as error:
                 raw.close()
-                problem = error
+                last_error = error
                 continue
             return raw
-        raise problem or ConnectionRefusedError("no address")
+        raise last_error or ConnectionRefusedError("no address")
 
-    def _watch(self, opened: socket.socket) -> None:
-        self._abortable = opened
+    def _make_abortable(self, new_socket: socket.socket) -> None:
+        self._abortable_socket = new_socket
         if self._aborted:
-            opened.close()
+            new_socket.close()
             raise ConnectionAbortedError("given up")
 
 
@@ -170,45 +170,45 @@ def _read_head(tls: ssl.SSLSocket) -> tuple[ReplyHead, bytes]:
         if not (piece := tls.recv(_MAX_HEAD_BYTES - len(data))):
             raise ConnectionResetError("closed without an answer")
         data += piece
-    head, _, beginning = data.partition(HEAD_END)
-    return ReplyHead(head), beginning
+    head, _, body_start = data.partition(HEAD_END)
+    return ReplyHead(head), body_start
 
 
 class _Body:
     """Body of a reply. Without a stated length it ends with the connection."""
 
-    def __init__(self, tls: ssl.SSLSocket, head: ReplyHead, beginning: bytes) -> None:
+    def __init__(self, tls: ssl.SSLSocket, head: ReplyHead, body_start: bytes) -> None:
         self._tls = tls
         self._keeps_alive = head.keeps_alive
-        self._beginning = beginning
-        self._left = sys.maxsize if head.length is None else head.length
+        self._buffered = body_start
+        self._bytes_left = sys.maxsize if head.length is None else head.length
         self._error: OSError | None = None
 
     @property
-    def frees_connection(self) -> bool:
-        return self._keeps_alive and not self._left and not self._beginning
+    def allows_reuse(self) -> bool:
+        return self._keeps_alive and not self._bytes_left and not self._buffered
 
     def read_into(self, buffer: memoryview) -> int:
         if self._error is not None:
             raise self._error
-        wanted = min(len(buffer), self._left)
-        filled = min(len(self._beginning), wanted)
-        buffer[:filled], self._beginning = self._beginning[:filled], self._beginning[filled:]
-        ends = time.perf_counter() + _PIECE_SECONDS
+        limit = min(len(buffer), self._bytes_left)
+        filled = min(len(self._buffered), limit)
+        buffer[:filled], self._buffered = self._buffered[:filled], self._buffered[filled:]
+        deadline = time.perf_counter() + _PIECE_SECONDS
         try:
-            while filled < wanted and (count := self._tls.recv_into(buffer[filled:], wanted - filled)):
+            while filled < limit and (count := self._tls.recv_into(buffer[filled:], limit - filled)):
                 filled += count
-                if time.perf_counter() >= ends:
+                if time.perf_counter() >= deadline:
                     break
         except OSError as error:
             if not filled:
                 raise
             self._error = error
-        self._left -= filled
+        self._bytes_left -= filled
         return filled
 
 
-class Idle:
+class IdleConnections:
     """Connections that wait for the next request, the latest used first."""
 
     def __init__(self) -> None:
@@ -218,10 +218,10 @@ class Idle:
 
     def take(self, source: BlockSource) -> PinnedConnection | None:
         with self._lock:
-            self._drop_old()
-            for number in range(len(self._connections) - 1, -1, -1):
-                if self._connections[number].source == source:
-                    return self._connections.pop(number)
+            self._close_expired()
+            for index in range(len(self._connections) - 1, -1, -1):
+                if self._connections[index].source == source:
+                    return self._connections.pop(index)
         return None
 
     def put(self, connection: PinnedConnection) -> None:
@@ -231,7 +231,7 @@ class Idle:
                 connection.close()
                 return
             self._connections.append(connection)
-            self._drop_old()
+            self._close_expired()
 
     def close(self) -> None:
         with self._lock:
@@ -240,12 +240,12 @@ class Idle:
                 connection.close()
             self._connections.clear()
 
-    def _drop_old(self) -> None:
-        oldest = time.perf_counter() - _IDLE_SECONDS
-        kept = []
-        for number, connection in enumerate(self._connections):
-            if connection.idle_since < oldest or number < len(self._connections) - _MAX_IDLE_CONNECTIONS:
+    def _close_expired(self) -> None:
+        cutoff = time.perf_counter() - _IDLE_SECONDS
+        remaining = []
+        for index, connection in enumerate(self._connections):
+            if connection.idle_since < cutoff or index < len(self._connections) - _MAX_IDLE_CONNECTIONS:
                 connection.close()
             else:
-                kept.append(connection)
-        self._connections = kept
+                remaining.append(connection)
+        self._connections = remaining

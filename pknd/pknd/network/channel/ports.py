@@ -11,12 +11,12 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.storage.config.settings import DEFAULT_PORT, Listen
 
-PORT_TAKEN = frozenset({errno.EADDRINUSE, errno.EACCES})
+PORT_TAKEN_ERRNOS = frozenset({errno.EADDRINUSE, errno.EACCES})
 """Windows denies the ports that Hyper-V has reserved."""
-_PORTS_TRIED = 32
+_MAX_PORT_ATTEMPTS = 32
 """From the default port on, when it is taken: several people's daemons on one machine."""
 _BACKLOG = 128
-_NO_SUCH_FAMILY = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
+_NO_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
 
 
 class PortInUse(DomainError):
@@ -33,11 +33,11 @@ class PortInUse(DomainError):
         )
 
 
-class AddressAbsent(PortInUse):
+class AddressUnavailable(PortInUse):
     """No adapter has the address, as before a VPN is up."""
 
 
-def listening_sockets(listen: Listen) -> list[socket.socket]:
+def open_listening_sockets(listen: Listen) -> list[socket.socket]:
     """Sockets for an address, or for all of IPv4 and of IPv6, at one port; the default port gives way to the
     next free one.
 
@@ -45,44 +45,44 @@ def listening_sockets(listen: Listen) -> list[socket.socket]:
         PortInUse: the port that was asked for is taken, or the address is not this machine's.
     """
     # Port 0 is any free one; the one that IPv4 gets may be taken in IPv6.
-    ports: Iterable[int] = [listen.port] * (1 if listen.port else _PORTS_TRIED)
+    ports: Iterable[int] = [listen.port] * (1 if listen.port else _MAX_PORT_ATTEMPTS)
     if listen.port == DEFAULT_PORT:
-        ports = range(DEFAULT_PORT, DEFAULT_PORT + _PORTS_TRIED)
+        ports = range(DEFAULT_PORT, DEFAULT_PORT + _MAX_PORT_ATTEMPTS)
     problem = "no address"
     for port in ports:
         try:
-            return _at_port(listen.host, port)
+            return _listen_on_port(listen.host, port)
         except OSError as error:
             problem = (error.strerror or str(error)).lower()
             if error.errno == errno.EADDRNOTAVAIL:
-                raise AddressAbsent(listen, problem) from error
-            if error.errno not in PORT_TAKEN:
+                raise AddressUnavailable(listen, problem) from error
+            if error.errno not in PORT_TAKEN_ERRNOS:
                 break
     raise PortInUse(listen, problem)
 
 
-def _at_port(host: str | None, port: int) -> list[socket.socket]:
+def _listen_on_port(host: str | None, port: int) -> list[socket.socket]:
     if host is not None:
-        return [_bound(socket.AF_INET6 if ":" in host else socket.AF_INET, host, port)]
+        return [_bind_and_listen(socket.AF_INET6 if ":" in host else socket.AF_INET, host, port)]
     sockets: list[socket.socket] = []
-    problem: OSError | None = None
-    for family, everywhere in ((socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::")):  # noqa: S104 - the default
+    last_error: OSError | None = None
+    for family, wildcard in ((socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::")):  # noqa: S104 - the default
         try:
-            sockets.append(_bound(family, everywhere, port))
+            sockets.append(_bind_and_listen(family, wildcard, port))
             port = sockets[0].getsockname()[1]
         except OSError as error:
-            if error.errno in _NO_SUCH_FAMILY:
-                problem = error
+            if error.errno in _NO_FAMILY_ERRNOS:
+                last_error = error
                 continue
             for listener in sockets:
                 listener.close()
             raise
-    if not sockets and problem is not None:
-        raise problem
+    if not sockets and last_error is not None:
+        raise last_error
     return sockets
 
 
-def _bound(family: int, host: str, port: int) -> socket.socket:
+def _bind_and_listen(family: int, host: str, port: int) -> socket.socket:
     listener = socket.socket(family, socket.SOCK_STREAM)
     try:
         system.allow_rebinding(listener)

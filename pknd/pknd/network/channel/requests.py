@@ -14,21 +14,24 @@ from pknd.network.channel.bounded_queue import BoundedQueue
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
 
-Put = Callable[[m.Envelope], Awaitable[None]]
-PutFirst = Callable[[m.Envelope], bool]
+Enqueue = Callable[[m.Envelope], Awaitable[None]]
+EnqueueUrgent = Callable[[m.Envelope], bool]
 
 
 class OwnRequests:
-    """Requests that this side made. At most `outstanding` wait for an answer; the next waits to be sent."""
+    """Requests that this side made.
 
-    def __init__(self, put: Put, put_first: PutFirst, limits: Limits) -> None:
-        self._put = put
-        self._put_first = put_first
+    At most `max_open_requests` wait for an answer; the next waits to be sent.
+    """
+
+    def __init__(self, enqueue: Enqueue, enqueue_urgent: EnqueueUrgent, limits: Limits) -> None:
+        self._enqueue = enqueue
+        self._enqueue_urgent = enqueue_urgent
         self._limits = limits
-        self._places = asyncio.Semaphore(limits.outstanding)
-        self._waiting: dict[int, BoundedQueue[m.Message]] = {}
-        self._number = 0
-        self._ended: ConnectionClosed | None = None
+        self._slots = asyncio.Semaphore(limits.max_open_requests)
+        self._reply_queues: dict[int, BoundedQueue[m.Message]] = {}
+        self._last_request_id = 0
+        self._close_error: ConnectionClosed | None = None
 
     async def stream(self, message: m.Message, timeout_s: float) -> AsyncGenerator[m.Message, None]:
         """The replies to a request; each may take `timeout_s`. Left early, the request is cancelled.
@@ -37,26 +40,30 @@ class OwnRequests:
             ConnectionClosed, TimeoutError.
         """
         async with asyncio.timeout(timeout_s):
-            await self._places.acquire()
-        self._number += 1
-        number = self._number
-        replies: BoundedQueue[m.Message] = BoundedQueue(self._limits.replies_waiting)
+            await self._slots.acquire()
+        self._last_request_id += 1
+        request_id = self._last_request_id
+        replies: BoundedQueue[m.Message] = BoundedQueue(self._limits.max_queued_replies)
         finished = False
         try:
-            if self._ended is not None:
-                raise self._ended
-            self._waiting[number] = replies
+            if self._close_error is not None:
+                raise self._close_error
+            self._reply_queues[request_id] = replies
             async with asyncio.timeout(timeout_s):
-                await self._put(m.Envelope(message, request=number))
+                await self._enqueue(m.Envelope(message, request=request_id))
             while not finished:
                 async with asyncio.timeout(timeout_s):
                     reply = await replies.get()
                 finished = not getattr(reply, "more", False)
                 yield reply
         finally:
-            if self._waiting.pop(number, None) is not None and not finished and self._ended is None:
-                self._put_first(m.Envelope(m.Cancel(number)))
-            self._places.release()
+            if (
+                self._reply_queues.pop(request_id, None) is not None
+                and not finished
+                and self._close_error is None
+            ):
+                self._enqueue_urgent(m.Envelope(m.Cancel(request_id)))
+            self._slots.release()
 
     async def ping(self, timeout_s: float) -> None:
         """Until a ping was answered. It needs no place among the requests, and overtakes what waits.
@@ -64,22 +71,22 @@ class OwnRequests:
         Raises:
             ConnectionClosed, TimeoutError.
         """
-        self._number += 1
-        number = self._number
+        self._last_request_id += 1
+        request_id = self._last_request_id
         replies: BoundedQueue[m.Message] = BoundedQueue(1)
-        self._waiting[number] = replies
+        self._reply_queues[request_id] = replies
         try:
-            if self._ended is not None:
-                raise self._ended
+            if self._close_error is not None:
+                raise self._close_error
             async with asyncio.timeout(timeout_s):
-                self._put_first(m.Envelope(m.Ping(), request=number))
+                self._enqueue_urgent(m.Envelope(m.Ping(), request=request_id))
                 await replies.get()
         finally:
-            self._waiting.pop(number, None)
+            self._reply_queues.pop(request_id, None)
 
-    async def on_reply(self, number: int, message: m.Message) -> bool:
+    async def on_reply(self, request_id: int, message: m.Message) -> bool:
         """Hand a reply to whoever asked; False where nobody waits for it (any more)."""
-        replies = self._waiting.get(number)
+        replies = self._reply_queues.get(request_id)
         if replies is None:
             return False
         try:
@@ -87,57 +94,57 @@ class OwnRequests:
                 await replies.put(message)
         except TimeoutError:
             # The others who wait on this connection must not wait for one who does not read.
-            del self._waiting[number]
-            replies.end(ConnectionClosed("the replies were not read in time"))
-            self._put_first(m.Envelope(m.Cancel(number)))
+            del self._reply_queues[request_id]
+            replies.close(ConnectionClosed("the replies were not read in time"))
+            self._enqueue_urgent(m.Envelope(m.Cancel(request_id)))
         return True
 
-    def end(self, error: ConnectionClosed) -> None:
+    def fail_all(self, error: ConnectionClosed) -> None:
         """The connection is gone: everybody who waits learns it."""
-        self._ended = error
-        for replies in self._waiting.values():
-            replies.end(error)
+        self._close_error = error
+        for replies in self._reply_queues.values():
+            replies.close(error)
 
 
 class PeerRequests:
     """Requests that the peer made: a few are worked on at a time, others wait, too many are a fault."""
 
     def __init__(
-        self, put: Put, answer: Callable[[m.Message], AsyncIterator[m.Message]], limits: Limits
+        self, enqueue: Enqueue, answer: Callable[[m.Message], AsyncIterator[m.Message]], limits: Limits
     ) -> None:
-        self._put = put
+        self._enqueue = enqueue
         self._answer = answer
         self._limits = limits
-        self._slots = asyncio.Semaphore(limits.answered_at_once)
+        self._slots = asyncio.Semaphore(limits.max_concurrent_answers)
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
-    def begin(self, tasks: asyncio.TaskGroup, number: int, message: m.Message) -> None:
+    def start(self, tasks: asyncio.TaskGroup, request_id: int, message: m.Message) -> None:
         """Raises ChannelError: too many at a time, or a number that is in use."""
-        if number in self._tasks:
-            raise ChannelError(CloseCode.BAD_MESSAGE, f"request {number} is being answered already")
-        if len(self._tasks) >= self._limits.outstanding:
+        if request_id in self._tasks:
+            raise ChannelError(CloseCode.BAD_MESSAGE, f"request {request_id} is being answered already")
+        if len(self._tasks) >= self._limits.max_open_requests:
             raise ChannelError(CloseCode.OVER_BUDGET, "too many requests at a time")
-        task = tasks.create_task(self._work(number, message))
-        self._tasks[number] = task
-        task.add_done_callback(lambda done: self._forget(number, done))
+        task = tasks.create_task(self._send_replies(request_id, message))
+        self._tasks[request_id] = task
+        task.add_done_callback(lambda done: self._forget(request_id, done))
 
-    def cancel(self, number: int) -> None:
+    def cancel(self, request_id: int) -> None:
         """The peer waits no longer. Its place is free at once, as the peer counts it."""
-        task = self._tasks.pop(number, None)
+        task = self._tasks.pop(request_id, None)
         if task is not None:
             task.cancel()
 
-    def _forget(self, number: int, task: asyncio.Task[None]) -> None:
-        if self._tasks.get(number) is task:
-            del self._tasks[number]
+    def _forget(self, request_id: int, task: asyncio.Task[None]) -> None:
+        if self._tasks.get(request_id) is task:
+            del self._tasks[request_id]
 
-    async def _work(self, number: int, message: m.Message) -> None:
+    async def _send_replies(self, request_id: int, message: m.Message) -> None:
         answered = False
         async with self._slots:
             try:
-                async with _closing(self._answer(message)) as replies:
+                async with _aclosing(self._answer(message)) as replies:
                     async for reply in replies:
-                        await self._put(m.Envelope(reply, reply=number))
+                        await self._enqueue(m.Envelope(reply, reply=request_id))
                         answered = True
             except ChannelError:
                 raise
@@ -149,11 +156,11 @@ class PeerRequests:
             if not answered:
                 # So that the peer need not wait until its patience ends.
                 unsupported = m.Unsupported(type(message).__name__.lower())
-                await self._put(m.Envelope(unsupported, reply=number))
+                await self._enqueue(m.Envelope(unsupported, reply=request_id))
 
 
 @contextlib.asynccontextmanager
-async def _closing(replies: AsyncIterator[m.Message]) -> AsyncIterator[AsyncIterator[m.Message]]:
+async def _aclosing(replies: AsyncIterator[m.Message]) -> AsyncIterator[AsyncIterator[m.Message]]:
     """So that a generator which is left early ends now and not when it is collected."""
     try:
         yield replies

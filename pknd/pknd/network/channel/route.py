@@ -11,7 +11,7 @@ from pkn_protocol.values import value_class
 from pknd.network.channel.tunnels import Tunnel
 
 
-class Way(StrEnum):
+class RouteKind(StrEnum):
     DIALLED = "dialled"
     """One side dialled the other's listener. Only such a connection has an address worth remembering."""
     PUNCHED = "punched"
@@ -24,19 +24,19 @@ class Way(StrEnum):
 class Route:
     """`contact` is the device that the connection was arranged with, `relay` the friend in the middle."""
 
-    way: Way = Way.DIALLED
+    kind: RouteKind = RouteKind.DIALLED
     contact: Contact | None = None
     relay: Contact | None = None
     tunnel: Tunnel | None = None
     """Set if this side dialled through a proxy. Further connections take the same way."""
 
-    def check(self, peer: PeerAuthenticated) -> None:
+    def check_peer(self, peer: PeerAuthenticated) -> None:
         """Raise ChannelError if the peer is not the one who was introduced."""
         if self.contact not in (None, contact_of(peer)):
             raise ChannelError(CloseCode.WRONG_DEVICE, "another device was introduced")
 
 
-DIALLED = Route()
+DIALLED_ROUTE = Route()
 
 
 def contact_of(peer: PeerAuthenticated) -> Contact:

@@ -12,12 +12,12 @@ from pkn_protocol.reach.hashes import TICKET_BYTES, TICKET_PREFIX
 
 
 class Tickets:
-    """Tickets that were handed out. Each admits one connection within `seconds`."""
+    """Tickets that were handed out. Each admits one connection within `lifetime_seconds`."""
 
-    def __init__(self, random_bytes: Callable[[int], bytes], seconds: float) -> None:
-        self.seconds = seconds
+    def __init__(self, random_bytes: Callable[[int], bytes], lifetime_seconds: float) -> None:
+        self.lifetime_seconds = lifetime_seconds
         self._random_bytes = random_bytes
-        self._waiting: dict[bytes, asyncio.Future[socket.socket]] = {}
+        self._arrivals: dict[bytes, asyncio.Future[socket.socket]] = {}
 
     @contextlib.contextmanager
     def issue(self) -> Iterator[tuple[bytes, asyncio.Future[socket.socket]]]:
@@ -26,25 +26,25 @@ class Tickets:
         ticket = self._random_bytes(TICKET_BYTES)
         # Looked up by digest, so that the time it takes says nothing about the ticket.
         key = sha256(TICKET_PREFIX + ticket).digest()
-        arrival = self._waiting[key] = loop.create_future()
+        arrival = self._arrivals[key] = loop.create_future()
 
         def expire() -> None:
             if not arrival.done():
                 arrival.set_exception(TimeoutError("the ticket was not used in time"))
 
-        timer = loop.call_later(self.seconds, expire)
+        timer = loop.call_later(self.lifetime_seconds, expire)
         try:
             yield ticket, arrival
         finally:
             timer.cancel()
-            del self._waiting[key]
+            del self._arrivals[key]
             arrival.cancel()
             if not arrival.cancelled() and arrival.exception() is None:
                 arrival.result().close()
 
-    def redeem(self, shown: bytes, connection: socket.socket) -> bool:
+    def redeem(self, ticket: bytes, connection: socket.socket) -> bool:
         """Hand a copy of the connection to the issuer of its ticket. Return whether the ticket was valid."""
-        arrival = self._waiting.get(sha256(shown).digest())
+        arrival = self._arrivals.get(sha256(ticket).digest())
         if arrival is None or arrival.done():
             return False
         arrival.set_result(connection.dup())
@@ -63,7 +63,7 @@ async def read_ticket(connection: socket.socket) -> bytes | None:
     if connection.recv(1, socket.MSG_PEEK) != TICKET_PREFIX[:1]:
         return None
     # The bytes are taken as they come: half a ticket that stayed in the socket would keep the loop busy.
-    shown, length = b"", len(TICKET_PREFIX) + TICKET_BYTES
-    while len(shown) < length and (part := await loop.sock_recv(connection, length - len(shown))):
-        shown += part
-    return shown
+    ticket, length = b"", len(TICKET_PREFIX) + TICKET_BYTES
+    while len(ticket) < length and (part := await loop.sock_recv(connection, length - len(ticket))):
+        ticket += part
+    return ticket

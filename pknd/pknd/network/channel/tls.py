@@ -28,8 +28,8 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 
 # Certificates are made anew at each start and looked at only for their key, so dates do not matter.
-_FROM = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
-_UNTIL = datetime.datetime(2120, 1, 1, tzinfo=datetime.UTC)
+_VALID_FROM = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
+_VALID_UNTIL = datetime.datetime(2120, 1, 1, tzinfo=datetime.UTC)
 
 _PASSWORD_BYTES = 32
 
@@ -53,8 +53,8 @@ def make_certificate(device_key: Ed25519Key) -> Certificate:
         .issuer_name(name)
         .public_key(key.public_key())
         .serial_number(1)
-        .not_valid_before(_FROM)
-        .not_valid_after(_UNTIL)
+        .not_valid_before(_VALID_FROM)
+        .not_valid_after(_VALID_UNTIL)
         .sign(key, None)
     )
     return Certificate(

@@ -39,35 +39,37 @@ class Tunnel:
     port: int
     address: str
 
-    def failure(self, what: str) -> ProxyFailed:
-        return ProxyFailed(f"the proxy {_authority(self.proxy.host or '', self.proxy.port)} {what}")
+    def make_error(self, problem: str) -> ProxyFailed:
+        return ProxyFailed(f"the proxy {_format_authority(self.proxy.host or '', self.proxy.port)} {problem}")
 
     async def open(self) -> socket.socket:
         """Return a socket that ends at the listener; raises ProxyFailed."""
         if self.proxy.scheme != "http":
-            raise self.failure("needs an address with http:// to reach peers")
+            raise self.make_error("needs an address with http:// to reach peers")
         try:
             async with asyncio.timeout(_OPEN_SECONDS):
                 with await _connect(self.proxy.raw_host, self.proxy.port) as connection:
-                    if 200 <= (status := await self._ask(connection)) < 300:
+                    if 200 <= (status := await self._send_connect(connection)) < 300:
                         return connection.dup()
         except TimeoutError:
-            raise self.failure("gave no answer in time") from None
+            raise self.make_error("gave no answer in time") from None
         except BadReply:
-            raise self.failure("does not answer as an HTTP proxy") from None
+            raise self.make_error("does not answer as an HTTP proxy") from None
         except (OSError, UnicodeError):
-            raise self.failure("is not reachable") from None
-        raise self.refusal(status)
+            raise self.make_error("is not reachable") from None
+        raise self.error_for_status(status)
 
-    def refusal(self, status: int) -> ProxyFailed:
+    def error_for_status(self, status: int) -> ProxyFailed:
         if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
-            return self.failure(f"{'refuses the' if self.proxy.user else 'wants a'} user name and password")
+            return self.make_error(
+                f"{'refuses the' if self.proxy.user else 'wants a'} user name and password"
+            )
         if status == HTTPStatus.FORBIDDEN and self.port != 443:
-            return self.failure("forbids the connection (status 403), as many do for all ports but 443")
-        return self.failure(f"did not connect (status {status})")
+            return self.make_error("forbids the connection (status 403), as many do for all ports but 443")
+        return self.make_error(f"did not connect (status {status})")
 
-    async def _ask(self, connection: socket.socket) -> int:
-        loop, target = asyncio.get_running_loop(), _authority(self.host, self.port)
+    async def _send_connect(self, connection: socket.socket) -> int:
+        loop, target = asyncio.get_running_loop(), _format_authority(self.host, self.port)
         lines = [f"CONNECT {target} HTTP/1.1", f"Host: {target}"]
         if self.proxy.user or self.proxy.password:
             login = f"{self.proxy.user or ''}:{self.proxy.password or ''}"
@@ -107,8 +109,10 @@ async def find_tunnel(
     addresses = [name]
     with suppress(OSError, UnicodeError):  # Only the proxy knows the name.
         async with asyncio.timeout(_LOOKUP_SECONDS):
-            found = await asyncio.get_running_loop().getaddrinfo(name, port, type=socket.SOCK_STREAM)
-        if not (addresses := [str(to[0]) for *_, to in found if is_public(str(to[0]))]):
+            address_infos = await asyncio.get_running_loop().getaddrinfo(name, port, type=socket.SOCK_STREAM)
+        if not (
+            addresses := [str(sockaddr[0]) for *_, sockaddr in address_infos if is_public(str(sockaddr[0]))]
+        ):
             return None
     return Tunnel(proxy, name, port, addresses[0])
 
@@ -123,5 +127,5 @@ async def _connect(host: str | None, port: int | None) -> socket.socket:
     raise ConnectionRefusedError
 
 
-def _authority(host: str, port: int | None) -> str:
+def _format_authority(host: str, port: int | None) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -22,12 +22,12 @@ from pknd.storage.store.errors import translated
 from pknd.storage.store.records.lookup import get_row, is_in_row
 from pknd.storage.store.rows import select_in
 
-_MOST = 100_000
+_MAX_AWAITED_CONTENTS = 100_000
 """Contents that may still come. Those that wait longest are given up."""
 
 
 @dataclass(slots=True)
-class _Awaited:
+class _AwaitedContent:
     row: int
     id: Cid
     payload: Payload
@@ -40,48 +40,48 @@ class AwaitedContents:
 
     def __init__(self, env: Environment) -> None:
         self._env = env
-        self._next: FIFOCache[Cid, list[_Awaited]] = FIFOCache(_MOST)
+        self._by_next_block: FIFOCache[Cid, list[_AwaitedContent]] = FIFOCache(_MAX_AWAITED_CONTENTS)
 
     async def expect(self, records: Sequence[Cid]) -> None:
         """Wait for the contents of some records, as far as they are missing."""
-        for one in await self._env.store.read(partial(self._missing, records=records)):
-            self._await(one)
+        for content in await self._env.store.read(partial(self._find_incomplete, records=records)):
+            self._expect_next_block(content)
 
-    async def take(self, sections: Sequence[Section], *, has_room: bool) -> tuple[list[int], int]:
+    async def store_blocks(self, sections: Sequence[Section], *, has_room: bool) -> tuple[list[int], int]:
         """Store the blocks that are waited for. Return the rows whose content is complete now, and how many
         contents by others had no room.
 
         Raises:
             DiskFull.
         """
-        blocks: list[tuple[Cid, bytes, _Awaited]] = []
-        complete: list[_Awaited] = []
+        blocks: list[tuple[Cid, bytes, _AwaitedContent]] = []
+        complete: list[_AwaitedContent] = []
         without_room = 0
         for section in sections:
-            for one in self._next.pop(section.cid, ()):
-                if not (has_room or one.is_own):
+            for content in self._by_next_block.pop(section.cid, ()):
+                if not (has_room or content.is_own):
                     without_room += 1
                     continue
-                if not _passed(one.walk, section.block):
+                if not _advance_walk(content.walk, section.block):
                     continue
-                blocks.append((section.cid, section.block, one))
-                if one.walk.wanted is None:
-                    complete.append(one)
+                blocks.append((section.cid, section.block, content))
+                if content.walk.wanted is None:
+                    complete.append(content)
                 else:
-                    self._await(one)
+                    self._expect_next_block(content)
         if not blocks:
             return [], without_room
-        await asyncio.to_thread(self._write_large, blocks)
+        await asyncio.to_thread(self._write_large_blocks, blocks)
         return await self._env.store.write(
-            partial(self._store, blocks=blocks, complete=complete)
+            partial(self._commit_blocks, blocks=blocks, complete=complete)
         ), without_room
 
-    def _await(self, one: _Awaited) -> None:
-        if one.walk.wanted is not None:
-            self._next.setdefault(one.walk.wanted.cid, []).append(one)
+    def _expect_next_block(self, content: _AwaitedContent) -> None:
+        if content.walk.wanted is not None:
+            self._by_next_block.setdefault(content.walk.wanted.cid, []).append(content)
 
-    def _missing(self, db: sqlite3.Connection, records: Sequence[Cid]) -> list[_Awaited]:
-        found = []
+    def _find_incomplete(self, db: sqlite3.Connection, records: Sequence[Cid]) -> list[_AwaitedContent]:
+        contents = []
         rows = select_in(
             db,
             "SELECT payload.record FROM record JOIN payload ON payload.record = coalesce(record.inner,"
@@ -89,18 +89,18 @@ class AwaitedContents:
             records,
         )
         for (row,) in rows:
-            held = get_row(db, int(str(row)))
-            if held is None or not isinstance(item := held.record.body, Item) or item.payload is None:
+            stored = get_row(db, int(str(row)))
+            if stored is None or not isinstance(item := stored.record.body, Item) or item.payload is None:
                 continue
             try:
                 walk = PayloadWalk(item.payload)
             except BadManifest:
                 continue
-            is_own = held.record.author == self._env.keys.author
-            found.append(_Awaited(held.rowid, held.record.id, item.payload, walk, is_own))
-        return found
+            is_own = stored.record.author == self._env.keys.author
+            contents.append(_AwaitedContent(stored.rowid, stored.record.id, item.payload, walk, is_own))
+        return contents
 
-    def _write_large(self, blocks: Sequence[tuple[Cid, bytes, _Awaited]]) -> None:
+    def _write_large_blocks(self, blocks: Sequence[tuple[Cid, bytes, _AwaitedContent]]) -> None:
         """Bring large blocks to the disk before the transaction, which would wait for them; blocking."""
         files = self._env.store.files
         try:
@@ -110,26 +110,32 @@ class AwaitedContents:
         except OSError as error:
             raise translated(error, self._env.store.path) from error
 
-    def _store(
+    def _commit_blocks(
         self,
         db: sqlite3.Connection,
-        blocks: Sequence[tuple[Cid, bytes, _Awaited]],
-        complete: Sequence[_Awaited],
+        blocks: Sequence[tuple[Cid, bytes, _AwaitedContent]],
+        complete: Sequence[_AwaitedContent],
     ) -> list[int]:
         files = self._env.store.files
         put_blocks(
-            db, files, [(cid, block, one.row) for cid, block, one in blocks if is_in_row(db, one.id, one.row)]
+            db,
+            files,
+            [
+                (cid, block, content.row)
+                for cid, block, content in blocks
+                if is_in_row(db, content.id, content.row)
+            ],
         )
-        whole = []
-        for one in complete:
+        completed_rows = []
+        for content in complete:
             # Retention may have removed a block meanwhile.
-            if is_in_row(db, one.id, one.row) and missing_block(db, files, one.payload) is None:
-                set_complete(db, one.row)
-                whole.append(one.row)
-        return whole
+            if is_in_row(db, content.id, content.row) and missing_block(db, files, content.payload) is None:
+                set_complete(db, content.row)
+                completed_rows.append(content.row)
+        return completed_rows
 
 
-def _passed(walk: PayloadWalk, block: bytes) -> bool:
+def _advance_walk(walk: PayloadWalk, block: bytes) -> bool:
     """Take a block whose digest was checked; False where its author's tree is invalid."""
     wanted = walk.wanted
     if wanted is None:

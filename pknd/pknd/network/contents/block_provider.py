@@ -17,7 +17,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block, scopes_using, uses_in_rows
 from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_originals
 
-_READ_AT_ONCE = 3
+_READ_THREADS = 3
 """Reading and checking a block takes milliseconds of CPU; a block of an own file is sealed as well."""
 _MAX_CACHED_BLOCKS = 8
 """Blocks of up to 1 MiB. One that is requested in parts, or by several peers at a time, is read once."""
@@ -31,20 +31,20 @@ class BlockProvider:
     def __init__(self, env: Environment, may_see: Callable[[Connection, bytes], bool]) -> None:
         self._env = env
         self._may_see = may_see
-        self._threads = background_threads(_READ_AT_ONCE, "pkn-give")
+        self._threads = background_threads(_READ_THREADS, "pkn-give")
         self._cache = Memo(_MAX_CACHED_BLOCKS)
-        self._scopes: list[bytes] = []
+        self._recent_scopes: list[bytes] = []
         """Scopes of the blocks that were given last."""
 
     async def which(self, connection: Connection, have: m.Have) -> m.Holds:
         """Tell the peer which blocks it can have. A block that it may not see counts as missing."""
 
-        def work(db: sqlite3.Connection) -> list[set[bytes]]:
-            lost = cids_of_lost_originals(db, have.cids) | self._env.store.files.spoiled
-            return [set() if cid in lost else scopes_using(db, cid) for cid in have.cids]
+        def read_scopes(db: sqlite3.Connection) -> list[set[bytes]]:
+            unreadable = cids_of_lost_originals(db, have.cids) | self._env.store.files.spoiled
+            return [set() if cid in unreadable else scopes_using(db, cid) for cid in have.cids]
 
-        scopes = await self._env.store.read(work)
-        return m.Holds(bytes(self._is_open(connection, found) for found in scopes))
+        scopes = await self._env.store.read(read_scopes)
+        return m.Holds(bytes(self._may_see_any(connection, block_scopes) for block_scopes in scopes))
 
     async def give(self, connection: Connection, cid: Cid) -> bytes | None:
         """Return a block if the peer may see a record that needs it.
@@ -54,23 +54,28 @@ class BlockProvider:
         files = self._env.store.files
         slot: Slot[bytes] = self._cache.slot(cid)
         # Most blocks belong to the scopes of the last ones. Then one call in a thread does all.
-        open_scopes = frozenset(scope for scope in self._scopes if self._may_see(connection, scope))
+        visible_scopes = frozenset(scope for scope in self._recent_scopes if self._may_see(connection, scope))
 
-        def work(db: sqlite3.Connection) -> tuple[set[bytes], bytes | None]:
+        def read_if_visible(db: sqlite3.Connection) -> tuple[set[bytes], bytes | None]:
             scopes = scopes_using(db, cid)
-            if scopes.isdisjoint(open_scopes):
+            if scopes.isdisjoint(visible_scopes):
                 return scopes, None
             return scopes, slot.value or get_block(db, files, cid)
 
         loop = asyncio.get_running_loop()
         try:
-            scopes, block = await loop.run_in_executor(self._threads, self._env.store.read_now, work)
-            if block is None and scopes.isdisjoint(open_scopes) and self._is_open(connection, scopes):
-                self._scopes = [*scopes, *(one for one in self._scopes if one not in scopes)][
-                    :_MAX_RECENT_SCOPES
-                ]
-                open_scopes = frozenset(scopes)
-                _, block = await loop.run_in_executor(self._threads, self._env.store.read_now, work)
+            scopes, block = await loop.run_in_executor(
+                self._threads, self._env.store.read_now, read_if_visible
+            )
+            if block is None and scopes.isdisjoint(visible_scopes) and self._may_see_any(connection, scopes):
+                self._recent_scopes = [
+                    *scopes,
+                    *(scope for scope in self._recent_scopes if scope not in scopes),
+                ][:_MAX_RECENT_SCOPES]
+                visible_scopes = frozenset(scopes)
+                _, block = await loop.run_in_executor(
+                    self._threads, self._env.store.read_now, read_if_visible
+                )
         except OriginalChanged as error:
             log.event("block.original_changed", path=str(error.path))
             return None
@@ -80,19 +85,21 @@ class BlockProvider:
         """Return the small blocks that the peer may have, as many as fit into one reply."""
         store = self._env.store
         uses = await store.read(lambda db: uses_in_rows(db, get.cids))
-        open_scopes = {scope for scope in {scope for _, _, scope in uses} if self._may_see(connection, scope)}
-        sizes = {cid: size for cid, size, scope in uses if scope in open_scopes}
-        given = [
+        visible_scopes = {
+            scope for scope in {scope for _, _, scope in uses} if self._may_see(connection, scope)
+        }
+        sizes = {cid: size for cid, size, scope in uses if scope in visible_scopes}
+        fitting_cids = [
             cid
             for cid, total in zip(sizes, accumulate(sizes.values()), strict=True)
             if total <= m.MAX_RECORD_BYTES
         ]
-        blocks = await store.read(lambda db: [get_block(db, store.files, cid) for cid in given])
+        blocks = await store.read(lambda db: [get_block(db, store.files, cid) for cid in fitting_cids])
         return m.Blocks(tuple(block for block in blocks if block is not None))
 
     async def close(self) -> None:
         """End the threads. Call this before the store is closed."""
         await asyncio.to_thread(self._threads.shutdown, cancel_futures=True)
 
-    def _is_open(self, connection: Connection, scopes: set[bytes]) -> bool:
+    def _may_see_any(self, connection: Connection, scopes: set[bytes]) -> bool:
         return any(self._may_see(connection, scope) for scope in scopes)

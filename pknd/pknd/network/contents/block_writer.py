@@ -45,27 +45,28 @@ class ReceivedBlock:
 class BlockWriter:
     """Writer for the blocks of one record.
 
-    `kept` is awaited after each group, with the blocks that are on disk and the ids of those that were lost.
+    `on_written` is awaited after each group, with the blocks that are on disk and the ids of those that were
+    lost.
     """
 
     def __init__(
         self,
         env: Environment,
         item: FetchedItem,
-        kept: Callable[[Sequence[ReceivedBlock], Sequence[Cid]], Awaitable[None]],
+        on_written: Callable[[Sequence[ReceivedBlock], Sequence[Cid]], Awaitable[None]],
     ) -> None:
         self._env = env
         self._item = item
-        self._kept = kept
+        self._on_written = on_written
         self._waiting: list[ReceivedBlock] = []
         self._group: list[ReceivedBlock] = []
-        self._came = Wakeup()
-        self._keeping: asyncio.Future[set[Cid]] | None = None
-        self._syncing: dict[PartialFile, Future[None]] = {}
+        self._block_added = Wakeup()
+        self._write_task: asyncio.Future[set[Cid]] | None = None
+        self._pending_syncs: dict[PartialFile, Future[None]] = {}
         """Syncs that began when a file was complete. Most are done by the time its group is written."""
 
     @property
-    def cids(self) -> set[Cid]:
+    def pending_cids(self) -> set[Cid]:
         """Received blocks that are not on disk yet."""
         return {received.cid for received in (*self._waiting, *self._group)}
 
@@ -75,9 +76,9 @@ class BlockWriter:
 
     def put(self, received: ReceivedBlock) -> None:
         if isinstance(received.block, PartialFile):
-            self._syncing[received.block] = self._env.store.files.sync(received.block)
+            self._pending_syncs[received.block] = self._env.store.files.sync(received.block)
         self._waiting.append(received)
-        self._came.set()
+        self._block_added.set()
 
     async def run(self) -> None:
         """Write groups until cancelled.
@@ -86,26 +87,29 @@ class BlockWriter:
             ItemGone, DiskFull.
         """
         while True:
-            await self._came.wait()
-            await self._gather()
+            await self._block_added.wait()
+            await self._wait_for_full_group()
             self._group = self._waiting[:_MAX_GROUP_BLOCKS]
             del self._waiting[:_MAX_GROUP_BLOCKS]
             if self._waiting:
-                self._came.set()
+                self._block_added.set()
             if self._group:
                 # Otherwise a reader who leaves now would leave files without rows, which are fetched again.
-                self._keeping = asyncio.ensure_future(self._keep(self._group))
-                kept = await asyncio.shield(self._keeping)
-                lost = [received.cid for received in self._group if received.cid not in kept]
-                whole, self._group = [a for a in self._group if a.cid in kept], []
-                await self._kept(whole, lost)
+                self._write_task = asyncio.ensure_future(self._write_group(self._group))
+                written_cids = await asyncio.shield(self._write_task)
+                lost = [received.cid for received in self._group if received.cid not in written_cids]
+                written, self._group = (
+                    [received for received in self._group if received.cid in written_cids],
+                    [],
+                )
+                await self._on_written(written, lost)
 
-    async def _gather(self) -> None:
+    async def _wait_for_full_group(self) -> None:
         """Wait a moment for a full group, if a whole block shows that more may follow."""
         with suppress(TimeoutError):
             async with asyncio.timeout(_GATHER_S):
                 while 0 < len(self._waiting) < _MAX_GROUP_BLOCKS and self._waiting[-1].size == BLOCK_BYTES:
-                    await self._came.wait()
+                    await self._block_added.wait()
 
     async def close(self) -> None:
         """Finish the group in progress. Close files that were not written, once no thread uses them.
@@ -113,48 +117,54 @@ class BlockWriter:
         They stay as complete partial files, unless the item is gone.
         """
         try:
-            if self._keeping is not None:
-                await over(self._keeping)
-                if not self._keeping.cancelled():
-                    self._keeping.exception()  # told to `run`, if that was not cancelled
+            if self._write_task is not None:
+                await over(self._write_task)
+                if not self._write_task.cancelled():
+                    self._write_task.exception()  # told to `run`, if that was not cancelled
         finally:
-            if self._syncing:
-                await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._syncing.values()))))
+            if self._pending_syncs:
+                await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._pending_syncs.values()))))
             for received in (*self._waiting, *self._group):
                 if isinstance(received.block, PartialFile):
                     received.block.close(keep=not self._item.is_gone)
 
-    async def _keep(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
+    async def _write_group(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
         if any(isinstance(received.block, PartialFile) for received in group):
-            await asyncio.to_thread(self._adopt, group)
-        store, record = self._env.store, self._item.row
+            await asyncio.to_thread(self._adopt_files, group)
+        store, row = self._env.store, self._item.row
 
-        def work(db: sqlite3.Connection) -> set[Cid]:
-            kept = set(
+        def insert_blocks(db: sqlite3.Connection) -> set[Cid]:
+            written_cids = set(
                 put_files(
                     db,
                     store.files,
-                    [(a.cid, a.size) for a in group if isinstance(a.block, PartialFile)],
-                    record=record,
+                    [
+                        (received.cid, received.size)
+                        for received in group
+                        if isinstance(received.block, PartialFile)
+                    ],
+                    record=row,
                 )
             )
             for received in group:
                 if isinstance(received.block, bytes):
-                    put_block(db, store.files, received.cid, received.block, record=record)
-                    kept.add(received.cid)
-            return kept
+                    put_block(db, store.files, received.cid, received.block, record=row)
+                    written_cids.add(received.cid)
+            return written_cids
 
-        return await self._item.write(work)
+        return await self._item.write(insert_blocks)
 
-    def _adopt(self, group: Sequence[ReceivedBlock]) -> None:
+    def _adopt_files(self, group: Sequence[ReceivedBlock]) -> None:
         files = self._env.store.files
-        blocks = [(a.cid, a.block) for a in group if isinstance(a.block, PartialFile)]
+        blocks = [
+            (received.cid, received.block) for received in group if isinstance(received.block, PartialFile)
+        ]
         try:
             for _, block in blocks:
-                self._syncing[block].result()
+                self._pending_syncs[block].result()
             files.adopt(blocks)
         except OSError as error:
             raise translated(error, self._env.store.path) from error
         for _, block in blocks:
-            del self._syncing[block]
+            del self._pending_syncs[block]
             block.close()

@@ -19,12 +19,12 @@ class ItemGone(Exception):
 class FetchedItem:
     """Guard for a download's writes, so that none reaches the item that took a retracted one's row."""
 
-    def __init__(self, store: Store, held: StoredRecord) -> None:
-        self.row = held.rowid
+    def __init__(self, store: Store, stored: StoredRecord) -> None:
+        self.row = stored.rowid
         self.is_gone = False
         """Whether a write found the item gone. Then nothing of its content is kept, even partial files."""
         self._store = store
-        self._id = held.record.id
+        self._id = stored.record.id
 
     async def write(self, work: Callable[[sqlite3.Connection], _T]) -> _T:
         """Run `work` in a transaction. Raises ItemGone if the item is not stored any more."""

@@ -36,8 +36,13 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.download import ContentDownload
 from pknd.network.contents.fetched_item import ItemGone
-from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests, lacked_by_all
-from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
+from pknd.network.contents.small_contents import (
+    SmallContent,
+    SmallContentFetcher,
+    batch_small_contents,
+    find_unavailable_blocks,
+)
+from pknd.network.contents.withheld_texts import WithheldTexts, find_resolved_records
 from pknd.network.retention import Retention
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -63,7 +68,7 @@ DOCUMENT_BYTES = 32 * 1024 * 1024
 circles. A sketch lacks most of their words, and earlier releases signed none for documents."""
 _DOCUMENTS_SHARE = 0.5
 """Of the room, up to which they are fetched. The rest is for notes and for what the user opens."""
-BACKGROUND_EVERY_S = 60.0
+BACKGROUND_INTERVAL_S = 60.0
 """Between two looks at the room. A peer that has connected is first asked again after this time."""
 FIRST_RETRY_S = 1.0
 """A peer that passes a record on may not have its text yet."""
@@ -74,50 +79,50 @@ _GATHER_S = 0.1
 MAX_DEFER_S = 30.0
 """Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
 because a peer could announce more records for ever."""
-_BACKGROUND_PATIENCE_S = 30.0
-_SHORT_PATIENCE_S, _MAX_RUNNING_DOWNLOADS = 5.0, 16
+_BACKGROUND_WAIT_S = 30.0
+_SHORT_WAIT_S, _MAX_RUNNING_DOWNLOADS = 5.0, 16
 """Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
-_BATCH = 32
+_BATCH_SIZE = 32
 """Downloads between two checks of the room."""
-_AT_ONCE = 4
-_KEPT_FREE = 2 * 1024**3
+_DOWNLOAD_SLOTS = 4
+_RESERVED_BYTES = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
 _MAX_PROBLEMS = 256
 _MAX_SKIPPED_RECORDS = 50_000
-_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
+_WAKE_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class SharedDownload:
-    """Download with several followers. It goes on without them if `goes_on` is set."""
+    """Download with several followers. It goes on without them if `keeps_running` is set."""
 
     def __init__(self, download: ContentDownload, task: asyncio.Task[bool]) -> None:
         self.download = download
         self.task = task
         self.followers = 0
-        self.goes_on = False
+        self.keeps_running = False
 
     @property
-    def is_over(self) -> bool:
+    def is_done(self) -> bool:
         return self.task.done()
 
     def result(self) -> bool:
         """Return whether the content is here, after the download ended. Raises DomainError."""
         return not self.task.cancelled() and self.task.result()
 
-    async def changed(self, count: int) -> None:
+    async def wait_for_progress(self, count: int) -> None:
         """Wait for progress since `download.changes` had that count, or for the end."""
-        if not self.is_over:
-            await self.download.changes.since(count)
+        if not self.is_done:
+            await self.download.changes.wait_for_change(count)
 
 
 @dataclass(slots=True)
-class _Round:
+class _FetchRound:
     """Repeated tries of some rows at all peers, or else of all missing contents at one peer."""
 
-    pause: float
+    backoff: float
     rows: list[int]
     peer: Connection | None = None
-    due: float = 0.0
+    due_at: float = 0.0
     is_first: bool = True
 
 
@@ -133,30 +138,30 @@ class Fetcher:
         env: Environment,
         people: CurrentView,
         network: Network,
-        room: Retention,
+        retention: Retention,
         caught_up: Callable[[float], Awaitable[object]],
         reach_holder: Callable[[Record], Awaitable[None]],
     ) -> None:
         self._env = env
-        self._small = SmallContents(env.store)
+        self._small_fetcher = SmallContentFetcher(env.store)
         self._people = people
         self._network = network
-        self._room = room
+        self._retention = retention
         self._reach_holder = reach_holder
-        self._records_come_first = partial(caught_up, MAX_DEFER_S)
-        self._running: dict[tuple[int, Cid], SharedDownload] = {}
+        self._wait_for_records = partial(caught_up, MAX_DEFER_S)
+        self._downloads: dict[tuple[int, Cid], SharedDownload] = {}
         """By row and id, since a row can pass to another record, and a record to another row."""
-        self._passed: set[Cid] = set()
+        self._skipped_records: set[Cid] = set()
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
         self._tasks = Tasks(failed=None)
-        self._wake = env.store.changes.wakeup(*_TOPICS)
-        self._is_at_new = False
-        self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
-        self.from_mailbox: Callable[[StoredRecord], Awaitable[bool]] | None = None
+        self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
+        self._has_new_work = False
+        self.withheld = WithheldTexts(BACKGROUND_INTERVAL_S)
+        self.fetch_from_mailbox: Callable[[StoredRecord], Awaitable[bool]] | None = None
         """Fetches a content that no peer has, while this machine uses a mailbox."""
-        self.through_friend: Callable[[Record], Awaitable[str | None]] | None = None
+        self.fetch_via_friend: Callable[[Record], Awaitable[str | None]] | None = None
         """Has a go-between fetch a public content. It gives None, or a problem that may be empty."""
-        self.problems = LRUCache[Cid, str](_MAX_PROBLEMS)
+        self.friend_problems = LRUCache[Cid, str](_MAX_PROBLEMS)
         """The reasons why go-betweens did not bring the contents of these records."""
 
     def _connections(self) -> Sequence[Connection]:
@@ -165,290 +170,326 @@ class Fetcher:
     @property
     def is_fetching_new(self) -> bool:
         """Whether the background fetch is at contents that it has not tried before, or may soon be."""
-        return self._is_at_new and bool(self._network.connections)
+        return self._has_new_work and bool(self._network.connections)
 
-    def records_came(self, records: Sequence[Record]) -> None:
+    def on_records_received(self, records: Sequence[Record]) -> None:
         """Note that the texts of received records will be fetched soon, if their authors are near."""
         view = self._people.view
-        if any(one.author in view.distances or one.author in view.writers for one in records):
-            self._is_at_new |= bool(self._env.store.changes.missed)
+        if any(record.author in view.distances or record.author in view.writers for record in records):
+            self._has_new_work |= bool(self._env.store.changes.missed)
 
     async def run(self) -> None:
         """Fetch texts in the background, a step at a time. New rounds go before those in progress."""
-        clock, met, limits = self._env.monotonic, WeakSet[Connection](), await self._limits()
-        waiting, begun = list[_Round](), deque[tuple[_Round, AsyncIterator[bool]]]()
+        clock, seen_peers, size_limits = (
+            self._env.monotonic,
+            WeakSet[Connection](),
+            await self._compute_size_limits(),
+        )
+        waiting, active = list[_FetchRound](), deque[tuple[_FetchRound, AsyncIterator[bool]]]()
         while True:
-            self._is_at_new &= bool(self._env.store.changes.missed or (begun and begun[0][0].is_first))
-            if self._wake.is_set() or not begun:
-                pauses = (round_.due - clock() for round_ in waiting)
-                await self._wake.wait(min([BACKGROUND_EVERY_S, *pauses]), gather=_GATHER_S)
-            await self._records_come_first()
-            new = [_Round(BACKGROUND_EVERY_S, [], peer) for peer in self._connections() if peer not in met]
-            met.update(self._connections())
-            if rows := await self._newly_wanted(limits):
-                new.append(_Round(FIRST_RETRY_S, sorted(rows)))
-            now, present = clock(), {None, *self._connections()}
-            begun.extendleft((round_, self._try(round_, limits)) for round_ in new)
-            begun.extend((round_, self._try(round_, limits)) for round_ in waiting if round_.due <= now)
-            waiting = [round_ for round_ in waiting if round_.due > now and round_.peer in present]
-            if begun and not await anext(begun[0][1], False):
-                over, _ = begun.popleft()
+            self._has_new_work &= bool(self._env.store.changes.missed or (active and active[0][0].is_first))
+            if self._wake.is_set() or not active:
+                delays = (round_.due_at - clock() for round_ in waiting)
+                await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), gather=_GATHER_S)
+            await self._wait_for_records()
+            new_rounds = [
+                _FetchRound(BACKGROUND_INTERVAL_S, [], peer)
+                for peer in self._connections()
+                if peer not in seen_peers
+            ]
+            seen_peers.update(self._connections())
+            if rows := await self._find_new_rows(size_limits):
+                new_rounds.append(_FetchRound(FIRST_RETRY_S, sorted(rows)))
+            now, connected = clock(), {None, *self._connections()}
+            active.extendleft((round_, self._run_round(round_, size_limits)) for round_ in new_rounds)
+            active.extend(
+                (round_, self._run_round(round_, size_limits)) for round_ in waiting if round_.due_at <= now
+            )
+            waiting = [round_ for round_ in waiting if round_.due_at > now and round_.peer in connected]
+            if active and not await anext(active[0][1], False):
+                finished, _ = active.popleft()
                 # The peers' own rounds take over the rows that stay missing.
-                if over.peer or (over.rows and over.pause < MAX_RETRY_S):
-                    pause = min(2 * over.pause, MAX_RETRY_S)
-                    waiting.append(replace(over, pause=pause, due=clock() + over.pause, is_first=False))
+                if finished.peer or (finished.rows and finished.backoff < MAX_RETRY_S):
+                    backoff = min(2 * finished.backoff, MAX_RETRY_S)
+                    waiting.append(
+                        replace(finished, backoff=backoff, due_at=clock() + finished.backoff, is_first=False)
+                    )
 
-    async def fetch(self, held: StoredRecord, timeout_s: float, *, dial: bool = True) -> bool:
+    async def fetch(self, stored: StoredRecord, timeout_s: float, *, dial: bool = True) -> bool:
         """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
 
         Raises:
             DomainError: the content does not fit into the room for others' contents, or on the disk.
         """
-        async with self.following(held, dial=dial) as fetching:
-            if fetching is None:
+        async with self.follow_download(stored, dial=dial) as shared_download:
+            if shared_download is None:
                 return True
-            fetching.goes_on = True
-            await asyncio.wait((fetching.task,), timeout=timeout_s)
-            return fetching.is_over and fetching.result()
+            shared_download.keeps_running = True
+            await asyncio.wait((shared_download.task,), timeout=timeout_s)
+            return shared_download.is_done and shared_download.result()
 
     @asynccontextmanager
-    async def following(
-        self, held: StoredRecord, *, dial: bool = True
+    async def follow_download(
+        self, stored: StoredRecord, *, dial: bool = True
     ) -> AsyncIterator[SharedDownload | None]:
         """Follow the download of an item's content; None if the content is here.
 
         The download ends with its last follower. Received blocks are kept, and a complete content is marked
         so. Without `dial` only connected peers are asked.
         """
-        row, cid = held.rowid, held.record.id
+        row, cid = stored.rowid, stored.record.id
         if await self._env.store.read(lambda db: is_in_row(db, cid, row) and is_complete(db, row)):
             yield None
             return
-        fetching = self._running.get((row, cid)) or self._begin(held, dial=dial)
-        if fetching is None:
+        shared_download = self._downloads.get((row, cid)) or self._start_download(stored, dial=dial)
+        if shared_download is None:
             raise LookupError("it has no content")
-        if dial and held.record.audience is None:
-            fetching.download.last_resort = partial(self._ask_friend, held.record)
-        fetching.followers += 1
+        if dial and stored.record.audience is None:
+            shared_download.download.last_resort = partial(self._ask_friend, stored.record)
+        shared_download.followers += 1
         try:
-            yield fetching
+            yield shared_download
         finally:
-            fetching.followers -= 1
-            if not fetching.followers and not fetching.goes_on and not fetching.is_over:
-                fetching.download.is_abandoned = True
+            shared_download.followers -= 1
+            if (
+                not shared_download.followers
+                and not shared_download.keeps_running
+                and not shared_download.is_done
+            ):
+                shared_download.download.is_abandoned = True
                 # It may end at any moment now, so the next follower gets a new one.
-                self._running.pop((row, cid), None)
-                if not fetching.download.has_all:
-                    fetching.task.cancel()
+                self._downloads.pop((row, cid), None)
+                if not shared_download.download.has_fetched_all:
+                    shared_download.task.cancel()
 
     async def _ask_friend(self, record: Record) -> bool:
-        problem = await self.through_friend(record) if self.through_friend else ""
-        self.problems[record.id] = problem or ""
+        problem = await self.fetch_via_friend(record) if self.fetch_via_friend else ""
+        self.friend_problems[record.id] = problem or ""
         return problem is None
 
     async def stop(self) -> None:
         await self._tasks.stop()
 
-    def _begin(self, held: StoredRecord, *, dial: bool) -> SharedDownload | None:
-        item = held.record.body
+    def _start_download(self, stored: StoredRecord, *, dial: bool) -> SharedDownload | None:
+        item = stored.record.body
         if not isinstance(item, Item) or item.payload is None:
             return None
-        record, row = held.record, held.rowid
+        record, row = stored.record, stored.rowid
 
-        def absent(device: DeviceId) -> None:
+        def on_absent(device: DeviceId) -> None:
             # Other devices may not have fetched the text yet, or may not see it.
             if device == record.by:
-                self.withheld.absent(record.id, row, self._env.monotonic())
+                self.withheld.record_absence(record.id, row, self._env.monotonic())
 
-        download = ContentDownload(self._env, self._connections, held, item.payload, absent)
-        task = self._tasks.begin(self._run(download, held, item.payload.size, dial=dial))
-        fetching = SharedDownload(download, task)
-        self._running[row, record.id] = fetching
+        download = ContentDownload(self._env, self._connections, stored, item.payload, on_absent)
+        task = self._tasks.begin(self._run_download(download, stored, item.payload.size, dial=dial))
+        shared_download = SharedDownload(download, task)
+        self._downloads[row, record.id] = shared_download
 
-        def over(task: asyncio.Task[bool]) -> None:
-            if self._running.get((row, record.id)) is fetching:
-                del self._running[row, record.id]
-            download.changes.tell()
+        def on_done(task: asyncio.Task[bool]) -> None:
+            if self._downloads.get((row, record.id)) is shared_download:
+                del self._downloads[row, record.id]
+            download.changes.notify()
 
-        task.add_done_callback(over)
-        return fetching
+        task.add_done_callback(on_done)
+        return shared_download
 
-    async def _run(self, download: ContentDownload, held: StoredRecord, size: int, *, dial: bool) -> bool:
+    async def _run_download(
+        self, download: ContentDownload, stored: StoredRecord, size: int, *, dial: bool
+    ) -> bool:
         # The ceiling is for the contents of others.
-        if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
-            here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
-            await self._room.make_room(max(0, download.total - here))
-        if held.record.author not in self._people.view.known:
-            download.only_from = await self._env.store.read(partial(self._suppliers, record=held.record))
+        if size > BACKGROUND_BYTES and stored.record.author != self._env.keys.author:
+            stored_bytes = await self._env.store.read(lambda db: bytes_used(db, stored.rowid))
+            await self._retention.make_room(max(0, download.total_bytes - stored_bytes))
+        if stored.record.author not in self._people.view.known:
+            download.allowed_sources = await self._env.store.read(
+                partial(self._allowed_sources, record=stored.record)
+            )
         try:
             # A connected author is the quicker way. Any other may be asleep for days.
-            from_mailbox, is_connected = self.from_mailbox, held.record.author in self._network.authors()
-            complete = from_mailbox is not None and not is_connected and await from_mailbox(held)
+            fetch_from_mailbox, is_connected = (
+                self.fetch_from_mailbox,
+                stored.record.author in self._network.connected_authors(),
+            )
+            complete = (
+                fetch_from_mailbox is not None and not is_connected and await fetch_from_mailbox(stored)
+            )
             if dial and not complete:
-                await self._reach_holder(held.record)
+                await self._reach_holder(stored.record)
             complete = complete or await download.run()
-            complete = complete or (from_mailbox is not None and is_connected and await from_mailbox(held))
+            complete = complete or (
+                fetch_from_mailbox is not None and is_connected and await fetch_from_mailbox(stored)
+            )
             if complete:
-                self.withheld.forget({held.record.id})
+                self.withheld.forget({stored.record.id})
             return complete
         except BadManifest as error:
-            self._passed.add(held.record.id)
-            self.withheld.contradicted(held.record.id, held.rowid, self._env.monotonic())
+            self._skipped_records.add(stored.record.id)
+            self.withheld.record_contradiction(stored.record.id, stored.rowid, self._env.monotonic())
             log.event("fetch.bad_manifest", LogLevel.WARNING, error=str(error))
         except ItemGone:
             log.event("fetch.item_gone", LogLevel.DEBUG)
         return False
 
-    def _suppliers(self, db: sqlite3.Connection, record: Record) -> tuple[AuthorId, ...]:
+    def _allowed_sources(self, db: sqlite3.Connection, record: Record) -> tuple[AuthorId, ...]:
         """Name the only people to ask for a far content. For a shared item, anybody may be asked."""
         people = self._people.view.leads.get(record.author, ())
         if copy := copy_of(db, record.item_id):
             people += (copy.supplier,)
         return (*people, record.author) if people and not is_shared(db, record.item_id) else ()
 
-    async def _limits(self) -> dict[AuthorId, int]:
+    async def _compute_size_limits(self) -> dict[AuthorId, int]:
         """Return the size up to which each author's contents are fetched unasked."""
-        view, limits = self._people.view, dict[AuthorId, int]()
+        view, size_limits = self._people.view, dict[AuthorId, int]()
         for has_room, farthest, size in (
-            (await self._room.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
-            (await self._room.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE), 1, DOCUMENT_BYTES),
+            (await self._retention.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
+            (await self._retention.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE), 1, DOCUMENT_BYTES),
         ):
             if has_room:
                 near = (author for author, distance in view.distances.items() if distance <= farthest)
-                limits |= dict.fromkeys((*near, *view.writers), size)
-        return limits | {view.me: PAYLOAD_BYTES}
+                size_limits |= dict.fromkeys((*near, *view.writers), size)
+        return size_limits | {view.me: PAYLOAD_BYTES}
 
-    async def _newly_wanted(self, limits: dict[AuthorId, int]) -> set[int]:
-        """Update `limits`, and return the rows whose content has gone missing, or is now within them."""
-        store, me, present = self._env.store, self._env.keys.author, await self._limits()
+    async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
+        """Update `size_limits`, and return the rows whose content has gone missing, or is now within them."""
+        store, me, new_limits = self._env.store, self._env.keys.author, await self._compute_size_limits()
         if store.files.spoiled and self._connections():
             # Blocks of own items are let go only on request: perhaps no other device has them.
             await store.write(lambda db: let_go_of_spoiled(db, store.files, unless_of=me))
         rows = {store.changes.missed.popleft() for _ in range(len(store.changes.missed))}
-        if raised := [author for author, size in present.items() if size > limits.get(author, 0)]:
-            rows.update(await store.read(partial(missing_rows_of, authors=raised)))
-        limits.clear()
-        limits.update(present)
+        if raised_authors := [
+            author for author, size in new_limits.items() if size > size_limits.get(author, 0)
+        ]:
+            rows.update(await store.read(partial(missing_rows_of, authors=raised_authors)))
+        size_limits.clear()
+        size_limits.update(new_limits)
         return rows
 
-    async def _try(self, round_: _Round, limits: Mapping[AuthorId, int]) -> AsyncIterator[bool]:
+    async def _run_round(
+        self, round_: _FetchRound, size_limits: Mapping[AuthorId, int]
+    ) -> AsyncIterator[bool]:
         """Try each content of a round once, and yield True after each step."""
         read = self._env.store.read
         peers = [peer for peer in self._connections() if round_.peer in (None, peer)]
-        if not round_.is_first and (records := self.withheld.records):
-            self.withheld.forget(await read(lambda db: gone_of(db, records)))
-        if len(self._passed) > _MAX_SKIPPED_RECORDS:
-            self._passed.clear()
+        if not round_.is_first and (records := self.withheld.demoted_records):
+            self.withheld.forget(await read(lambda db: find_resolved_records(db, records)))
+        if len(self._skipped_records) > _MAX_SKIPPED_RECORDS:
+            self._skipped_records.clear()
 
-        def wanted(db: sqlite3.Connection, rows: Collection[int]) -> list[MissingContent]:
+        def find_eligible(db: sqlite3.Connection, rows: Collection[int]) -> list[MissingContent]:
             return [
                 content
                 for content in missing_contents(db, rows, short_bytes=BACKGROUND_BYTES)
-                if content.size <= limits.get(content.author, -1) and content.id not in self._passed
+                if content.size <= size_limits.get(content.author, -1)
+                and content.id not in self._skipped_records
             ]
 
         rows = [] if not peers else await read(missing_rows) if round_.peer else round_.rows
         if round_.peer or not round_.is_first:
             # Most of these are still nowhere, and one request asks for many.
-            asked, rows, round_.rows = rows, [], []
-            for part in parts(asked, MAX_IDS_PER_REQUEST):
-                contents = await read(partial(wanted, rows=part))
+            candidate_rows, rows, round_.rows = rows, [], []
+            for part in parts(candidate_rows, MAX_IDS_PER_REQUEST):
+                contents = await read(partial(find_eligible, rows=part))
                 round_.rows += [] if round_.peer else [content.row for content in contents]
-                rows += [content.row for content in await self._obtainable(contents, peers)]
-                self._is_at_new |= round_.is_first and bool(rows)
+                rows += [content.row for content in await self._filter_obtainable(contents, peers)]
+                self._has_new_work |= round_.is_first and bool(rows)
                 yield True
         for part in parts(
-            await read(lambda db: [content.row for content in wanted(db, rows)]), MAX_IDS_PER_REQUEST
+            await read(lambda db: [content.row for content in find_eligible(db, rows)]), MAX_IDS_PER_REQUEST
         ):
-            contents = await read(partial(wanted, rows=part))
-            self._is_at_new |= round_.is_first and bool(contents)
-            async for _ in self._fetch_listed(contents, peers):
+            contents = await read(partial(find_eligible, rows=part))
+            self._has_new_work |= round_.is_first and bool(contents)
+            async for _ in self._fetch_contents(contents, peers):
                 yield True
-                if any(content.author not in limits for content in contents):
+                if any(content.author not in size_limits for content in contents):
                     break  # The room is used up.
             yield True
 
-    async def _obtainable(
+    async def _filter_obtainable(
         self, contents: Sequence[MissingContent], peers: list[Connection]
     ) -> list[MissingContent]:
         """Pick the contents that are worth a download. A signer's refusal counts only there."""
-        devices, withheld = {peer.peer.device for peer in peers}, self.withheld.records
+        devices, withheld = {peer.peer.device for peer in peers}, self.withheld.demoted_records
         doubtful = {
             content.cid
             for content in contents
             if not content.is_begun and (content.signer not in devices or content.row in withheld)
         }
-        lacked = await lacked_by_all(peers, doubtful)
-        return [content for content in contents if content.cid not in lacked]
+        unavailable = await find_unavailable_blocks(peers, doubtful)
+        return [content for content in contents if content.cid not in unavailable]
 
-    async def _fetch_listed(
+    async def _fetch_contents(
         self, contents: Sequence[MissingContent], peers: list[Connection]
     ) -> AsyncIterator[None]:
         """Fetch contents, and yield after each step."""
-        read, left = self._env.store.read, dict[int, Record]()
-        for held in await read(partial(_still_held, listed=contents)):
-            if held.record.author == self._env.keys.author or _has_text(held.record):
-                left[held.rowid] = held.record
+        read, remaining = self._env.store.read, dict[int, Record]()
+        for stored in await read(partial(_read_current_records, contents=contents)):
+            if stored.record.author == self._env.keys.author or _has_text(stored.record):
+                remaining[stored.rowid] = stored.record
             else:
-                self._passed.add(held.record.id)
-        not_begun = [record for row, record in left.items() if (row, record.id) not in self._running]
-        for request in in_requests(not_begun):
+                self._skipped_records.add(stored.record.id)
+        not_started = [record for row, record in remaining.items() if (row, record.id) not in self._downloads]
+        for request in batch_small_contents(not_started):
             rows = await self.fetch_small(request)
-            self.withheld.forget([left.pop(row).id for row in rows if row in left])
+            self.withheld.forget([remaining.pop(row).id for row in rows if row in remaining])
             yield
-        rest = await self._obtainable([content for content in contents if content.row in left], peers)
+        obtainable = await self._filter_obtainable(
+            [content for content in contents if content.row in remaining], peers
+        )
         # New notes wait for the end of a step.
-        step = _AT_ONCE if any(content.size > BACKGROUND_BYTES for content in rest) else _BATCH
-        for batch in parts(rest, step):
-            await self._download(await read(partial(_still_held, listed=batch)))
+        batch_size = (
+            _DOWNLOAD_SLOTS if any(content.size > BACKGROUND_BYTES for content in obtainable) else _BATCH_SIZE
+        )
+        for batch in parts(obtainable, batch_size):
+            await self._download_batch(await read(partial(_read_current_records, contents=batch)))
             yield
 
-    async def fetch_small(self, wanted: Sequence[SmallContent]) -> list[int]:
-        """Fetch a part of `in_requests`, and return the rows whose content is here now."""
+    async def fetch_small(self, contents: Sequence[SmallContent]) -> list[int]:
+        """Fetch a part of `batch_small_contents`, and return the rows whose content is here now."""
         neighbours = self._people.view.neighbours
         try:
-            return await self._small.fetch(
-                wanted,
+            return await self._small_fetcher.fetch(
+                contents,
                 [connection for connection in self._connections() if connection.peer.author in neighbours],
             )
         except DomainError as error:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)
             return []
 
-    async def fetch_unasked(self, held: StoredRecord) -> None:
+    async def prefetch(self, stored: StoredRecord) -> None:
         """Fetch a content that has become available, if it is current, small enough, and has room."""
-        is_own = held.record.author == self._env.keys.author
-        if held.head and held.shown and (is_own or _size(held.record) <= DOCUMENT_BYTES):
-            await self._download([held])
+        is_own = stored.record.author == self._env.keys.author
+        if stored.head and stored.shown and (is_own or _payload_size(stored.record) <= DOCUMENT_BYTES):
+            await self._download_batch([stored])
 
-    async def _fits(self, held: StoredRecord) -> bool:
+    async def _has_room_for(self, stored: StoredRecord) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""
-        if (size := _size(held.record)) <= BACKGROUND_BYTES:
+        if (size := _payload_size(stored.record)) <= BACKGROUND_BYTES:
             return True
-        size += sum(one.download.total for one in self._running.values())
-        if held.record.author != self._env.keys.author:
-            return len(self._running) < _MAX_RUNNING_DOWNLOADS and await self._room.has_room(
+        size += sum(shared_download.download.total_bytes for shared_download in self._downloads.values())
+        if stored.record.author != self._env.keys.author:
+            return len(self._downloads) < _MAX_RUNNING_DOWNLOADS and await self._retention.has_room(
                 size, _DOCUMENTS_SHARE
             )
-        return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _KEPT_FREE
+        return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _RESERVED_BYTES
 
-    async def _download(self, wanted: Sequence[StoredRecord]) -> None:
-        slots = asyncio.Semaphore(_AT_ONCE)
+    async def _download_batch(self, records: Sequence[StoredRecord]) -> None:
+        slots = asyncio.Semaphore(_DOWNLOAD_SLOTS)
 
-        async def one(held: StoredRecord) -> None:
+        async def download_record(stored: StoredRecord) -> None:
             async with slots:
-                if not await self._fits(held):
+                if not await self._has_room_for(stored):
                     return
-                few = len(self._running) < _MAX_RUNNING_DOWNLOADS
-                patience = _SHORT_PATIENCE_S if few else _BACKGROUND_PATIENCE_S
+                has_capacity = len(self._downloads) < _MAX_RUNNING_DOWNLOADS
+                timeout_s = _SHORT_WAIT_S if has_capacity else _BACKGROUND_WAIT_S
                 try:
-                    await self.fetch(held, patience, dial=False)
+                    await self.fetch(stored, timeout_s, dial=False)
                 except DomainError as error:
                     log.event("fetch.failed", LogLevel.WARNING, error=error.message)
 
         async with asyncio.TaskGroup() as tasks:
-            for held in wanted:
-                tasks.create_task(one(held))
+            for stored in records:
+                tasks.create_task(download_record(stored))
 
 
 def _has_text(record: Record) -> bool:
@@ -458,14 +499,16 @@ def _has_text(record: Record) -> bool:
     return document_of(record) is not None or is_text(item.payload)
 
 
-def _size(record: Record) -> int:
+def _payload_size(record: Record) -> int:
     item = record.body
     return item.payload.size if isinstance(item, Item) and item.payload is not None else 0
 
 
-def _still_held(db: sqlite3.Connection, listed: Sequence[MissingContent]) -> list[StoredRecord]:
+def _read_current_records(db: sqlite3.Connection, contents: Sequence[MissingContent]) -> list[StoredRecord]:
     """Read records by row and id, without those that were retracted or replaced since they were listed."""
-    found = ((get_row(db, content.row), content.id) for content in listed)
+    candidates = ((get_row(db, content.row), content.id) for content in contents)
     return [
-        held for held, cid in found if held is not None and held.record.id == cid and held.head and held.shown
+        stored
+        for stored, cid in candidates
+        if stored is not None and stored.record.id == cid and stored.head and stored.shown
     ]

@@ -17,8 +17,8 @@ from pknd.base.errors import DomainError
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher
-from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
-from pknd.network.contents.small_contents import in_requests, lacked_by_all
+from pknd.network.contents.mirror_plan import STATEMENT_LIFETIME_MS, CopyDuty, MirrorPlan, plan_mirror
+from pknd.network.contents.small_contents import batch_small_contents, find_unavailable_blocks
 from pknd.network.retention import Retention
 from pknd.social.circles.departures import write_sealed
 from pknd.social.circles.membership import writing_key
@@ -32,50 +32,59 @@ from pknd.storage.store.contents.missing import missing_contents, missing_rows
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.rows import parts
 
-_FIRST_SECONDS, _MAX_RETRY_SECONDS = 1.0, 3600.0
-LARGEST_SHARE = 10
+_FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS = 1.0, 3600.0
+MAX_CONTENT_DIVISOR = 10
 """A trusted person's content may take a tenth of `max_disk`. So much is free while `has_room` holds."""
-TURN_SECONDS, _TURN_BYTES_A_SECOND = 5.0, 2 * 1024 * 1024
+TURN_SECONDS, _TURN_BYTES_PER_SECOND = 5.0, 2 * 1024 * 1024
 _FILES_SHARE = 0.7
 """Of the room, up to which a circle's files are fetched. The rest is for its records and texts."""
-_AGAIN_SECONDS = 600.0
-_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.5, 30.0
+_REPLAN_SECONDS = 600.0
+_MIN_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.5, 30.0
 _PAUSE_FACTOR = 10
 """A plan reads all files of all circles. The pause after it is so many times as long."""
-_STEP_SECONDS = 2.0
+_TIME_SLICE_SECONDS = 2.0
 """Least time for each kind of work before the next plan. Other members may have made copies by then."""
-_PATIENCE_SECONDS = 600.0
-_BATCH = 256
-_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
+_FETCH_TIMEOUT_SECONDS = 600.0
+_BATCH_SIZE = 256
+_WAKE_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
-class Retries:
+class RetrySchedule:
     """The time of each record's next try; `clock` gives seconds."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._tries: dict[Cid, tuple[float, float]] = {}
+        self._next_tries: dict[Cid, tuple[float, float]] = {}
         """The time at which each is due, and the pause before that."""
 
     def __len__(self) -> int:
-        return len(self._tries)
+        return len(self._next_tries)
 
-    def wait(self, record: Cid) -> float:
+    def seconds_until_due(self, record: Cid) -> float:
         """Return the seconds until a record is due."""
-        return max(0.0, self._tries[record][0] - self._clock()) if record in self._tries else 0.0
+        return max(0.0, self._next_tries[record][0] - self._clock()) if record in self._next_tries else 0.0
 
-    def tried(self, records: Iterable[Cid]) -> None:
-        for one in records:
-            pause = min(2 * self._tries[one][1], _MAX_RETRY_SECONDS) if one in self._tries else _FIRST_SECONDS
-            self._tries[one] = (self._clock() + pause, pause)
+    def record_attempts(self, records: Iterable[Cid]) -> None:
+        for record_id in records:
+            backoff = (
+                min(2 * self._next_tries[record_id][1], _MAX_RETRY_SECONDS)
+                if record_id in self._next_tries
+                else _FIRST_RETRY_SECONDS
+            )
+            self._next_tries[record_id] = (self._clock() + backoff, backoff)
 
     def keep_only(self, records: Collection[Cid]) -> None:
-        self._tries = {one: known for one, known in self._tries.items() if one in records}
+        self._next_tries = {
+            record_id: retry for record_id, retry in self._next_tries.items() if record_id in records
+        }
 
     def retry_now(self) -> None:
         """Make all due soon, but keep their pauses: in a large circle peers connect all the time."""
-        soon = self._clock() + _FIRST_SECONDS
-        self._tries = {one: (min(due, soon), pause) for one, (due, pause) in self._tries.items()}
+        soon = self._clock() + _FIRST_RETRY_SECONDS
+        self._next_tries = {
+            record_id: (min(due_at, soon), backoff)
+            for record_id, (due_at, backoff) in self._next_tries.items()
+        }
 
 
 class ContentMirror:
@@ -91,7 +100,7 @@ class ContentMirror:
         people: CurrentView,
         network: Network,
         fetcher: Fetcher,
-        room: Retention,
+        retention: Retention,
         announce: Callable[[Sequence[Record]], None],
     ) -> None:
         self._env = env
@@ -99,17 +108,17 @@ class ContentMirror:
         self._people = people
         self._network = network
         self._fetcher = fetcher
-        self._room = room
+        self._retention = retention
         self._announce = announce
-        self._retries = Retries(env.monotonic)
+        self._retries = RetrySchedule(env.monotonic)
         self._needed_since: dict[Cid, float] = {}
         self._without_room: dict[Cid, str] = {}
         """Texts that did not fit, each with its circle."""
-        self._pause = _PAUSE_SECONDS
+        self._pause = _MIN_PAUSE_SECONDS
         self._settings = config.config
         self._neighbours: WeakSet[Connection] = WeakSet()
-        self._wake = env.store.changes.wakeup(*_TOPICS)
-        self._helper_wake = env.store.changes.wakeup(*_TOPICS, Topic.MISSING_CONTENTS)
+        self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
+        self._helper_wake = env.store.changes.wakeup(*_WAKE_TOPICS, Topic.MISSING_CONTENTS)
 
     def retry_now(self) -> None:
         """Try again soon the contents that no peer had, or that did not fit."""
@@ -118,49 +127,57 @@ class ContentMirror:
         self._helper_wake.set()
 
     async def alerts(self) -> list[Alert]:
-        view, full = self._people.view, set(self._without_room.values())
-        return await self._env.store.read(lambda db: circle_alerts(db, view, without_room=full))
+        view, full_circles = self._people.view, set(self._without_room.values())
+        return await self._env.store.read(lambda db: circle_alerts(db, view, without_room=full_circles))
 
     async def run(self) -> None:
         while True:
             has_work = self._config.config.helper or self._people.view.circles
-            has_sources = self._network.connections or self._fetcher.from_mailbox
-            wait = await self._turn() if has_work and has_sources else None
-            await (self._helper_wake if self._config.config.helper else self._wake).wait(wait)
+            has_sources = self._network.connections or self._fetcher.fetch_from_mailbox
+            delay = await self._run_pass() if has_work and has_sources else None
+            await (self._helper_wake if self._config.config.helper else self._wake).wait(delay)
             await asyncio.sleep(self._pause)
 
-    async def _turn(self) -> float:
+    async def _run_pass(self) -> float:
         """Do some of the work that is due, and return the seconds until there is more."""
-        near = {
-            one
-            for one in self._network.connections.values()
-            if one.peer.author in self._people.view.neighbours
+        neighbours = {
+            connection
+            for connection in self._network.connections.values()
+            if connection.peer.author in self._people.view.neighbours
         }
-        if self._settings is not self._config.config or near.difference(self._neighbours):
+        if self._settings is not self._config.config or neighbours.difference(self._neighbours):
             self._retries.retry_now()
-        self._settings, self._neighbours = self._config.config, WeakSet(near)
-        plan, of_trusted = await self._plan(), await self._missing_of_trusted()
+        self._settings, self._neighbours = self._config.config, WeakSet(neighbours)
+        plan, trusted_ids = await self._make_plan(), await self._find_missing_of_trusted()
         # The fetcher brings these, in larger steps.
-        short = [one for one in plan.texts if one.is_head and one.size <= BACKGROUND_BYTES]
-        texts = [one for one in plan.texts if not one.is_head or one.size > BACKGROUND_BYTES]
-        self._without_room = {one.id: one.circle for one in texts if one.id in self._without_room}
-        if short and not await self._room.has_room():
-            self._without_room |= {one.id: one.circle for one in short}
-        pending = [*of_trusted, *(one.id for one in texts)]
+        short_texts = [text for text in plan.texts if text.is_head and text.size <= BACKGROUND_BYTES]
+        texts = [text for text in plan.texts if not text.is_head or text.size > BACKGROUND_BYTES]
+        self._without_room = {text.id: text.circle for text in texts if text.id in self._without_room}
+        if short_texts and not await self._retention.has_room():
+            self._without_room |= {text.id: text.circle for text in short_texts}
+        pending = [*trusted_ids, *(text.id for text in texts)]
         self._retries.keep_only({*pending, *self._needed_since})
-        await self._state(plan.lost, held=False)
-        await self._fetch_texts(self._due(texts))
-        await self._fetch_files([duty for duty in plan.files if not self._wait_for(duty)])
+        await self._announce_copies(plan.lost_files, is_stored=False)
+        await self._fetch_texts(self._filter_due(texts))
+        await self._fetch_files([duty for duty in plan.files if not self._seconds_until_duty(duty)])
         for cid, _ in zip(
-            [one for one in of_trusted if not self._retries.wait(one)], self._step(), strict=False
+            [record_id for record_id in trusted_ids if not self._retries.seconds_until_due(record_id)],
+            self._time_slice(),
+            strict=False,
         ):
-            if self._config.config.helper and await self._room.has_room():
+            if self._config.config.helper and await self._retention.has_room():
                 await self._fetch(cid)
-            self._retries.tried([cid])
-        return min([_AGAIN_SECONDS, *map(self._retries.wait, pending), *map(self._wait_for, plan.files)])
+            self._retries.record_attempts([cid])
+        return min(
+            [
+                _REPLAN_SECONDS,
+                *map(self._retries.seconds_until_due, pending),
+                *map(self._seconds_until_duty, plan.files),
+            ]
+        )
 
-    async def _plan(self) -> MirrorPlan:
-        env, view, helper, began = (
+    async def _make_plan(self) -> MirrorPlan:
+        env, view, helper, started_at = (
             self._env,
             self._people.view,
             self._config.config.helper,
@@ -169,94 +186,113 @@ class ContentMirror:
         plan = await env.store.read(
             lambda db: plan_mirror(db, view, env.keys.device, helper=helper, now=env.now())
         )
-        self._pause = min(max(_PAUSE_SECONDS, _PAUSE_FACTOR * (env.monotonic() - began)), _MAX_PAUSE_SECONDS)
-        self._needed_since = {one.id: self._needed_since.get(one.id, began) for _, one in plan.files}
+        self._pause = min(
+            max(_MIN_PAUSE_SECONDS, _PAUSE_FACTOR * (env.monotonic() - started_at)), _MAX_PAUSE_SECONDS
+        )
+        self._needed_since = {file.id: self._needed_since.get(file.id, started_at) for _, file in plan.files}
         return plan
 
-    async def _missing_of_trusted(self) -> list[Cid]:
+    async def _find_missing_of_trusted(self) -> list[Cid]:
         config = self._config.config
-        if not config.helper or not await self._room.has_room():
+        if not config.helper or not await self._retention.has_room():
             return []
-        trusted, most = self._people.view.trusted, config.disk_ceiling(self._env.home) // LARGEST_SHARE
+        trusted, max_size = (
+            self._people.view.trusted,
+            config.disk_ceiling(self._env.home) // MAX_CONTENT_DIVISOR,
+        )
         missing = await self._env.store.read(
             lambda db: [
-                lack.id
-                for lack in missing_contents(db, missing_rows(db))
-                if lack.author in trusted and lack.size <= most
+                content.id
+                for content in missing_contents(db, missing_rows(db))
+                if content.author in trusted and content.size <= max_size
             ]
         )
-        return missing[: _BATCH + len(self._retries)]
+        return missing[: _BATCH_SIZE + len(self._retries)]
 
-    def _due(self, contents: Sequence[Content]) -> list[Content]:
-        return [one for one in contents if not self._retries.wait(one.id)]
+    def _filter_due(self, contents: Sequence[Content]) -> list[Content]:
+        return [content for content in contents if not self._retries.seconds_until_due(content.id)]
 
-    def _wait_for(self, duty: Duty) -> float:
-        turns, one = duty
-        due = self._needed_since[one.id] + turns * (TURN_SECONDS + one.size / _TURN_BYTES_A_SECOND)
-        return max(due - self._env.monotonic(), self._retries.wait(one.id))
+    def _seconds_until_duty(self, duty: CopyDuty) -> float:
+        turns, file = duty
+        due_at = self._needed_since[file.id] + turns * (TURN_SECONDS + file.size / _TURN_BYTES_PER_SECOND)
+        return max(due_at - self._env.monotonic(), self._retries.seconds_until_due(file.id))
 
-    def _step(self) -> Iterator[None]:
+    def _time_slice(self) -> Iterator[None]:
         """Yield until the time for one kind of work is used up."""
-        until = self._env.monotonic() + max(_STEP_SECONDS, self._pause)
-        while self._env.monotonic() < until:
+        deadline = self._env.monotonic() + max(_TIME_SLICE_SECONDS, self._pause)
+        while self._env.monotonic() < deadline:
             yield
 
     async def _fetch_texts(self, texts: Sequence[Content]) -> None:
-        done, peers = set[int](), list(self._network.connections.values())
-        for part in parts([one for one in texts if one.size <= BACKGROUND_BYTES], _BATCH):
-            if await self._room.has_room(sum(one.size for one in part)):
-                for request in in_requests(await self._env.store.read(partial(_records, contents=part))):
-                    done.update(await self._fetcher.fetch_small(request))
-                lacked = await lacked_by_all(peers, {text.payload for text in part if text.row not in done})
-                for text in (text for text in part if text.payload in lacked):
-                    self._retries.tried([text.id])
+        done_rows, peers = set[int](), list(self._network.connections.values())
+        for part in parts([text for text in texts if text.size <= BACKGROUND_BYTES], _BATCH_SIZE):
+            if await self._retention.has_room(sum(text.size for text in part)):
+                for request in batch_small_contents(
+                    await self._env.store.read(partial(_read_records, contents=part))
+                ):
+                    done_rows.update(await self._fetcher.fetch_small(request))
+                unavailable = await find_unavailable_blocks(
+                    peers, {text.payload for text in part if text.row not in done_rows}
+                )
+                for text in (text for text in part if text.payload in unavailable):
+                    self._retries.record_attempts([text.id])
                     self._without_room.pop(text.id, None)
-                    done.add(text.row)
-        for one, _ in zip([one for one in texts if one.row not in done], self._step(), strict=False):
-            if await self._room.has_room(one.size):
-                self._without_room.pop(one.id, None)
-                await self._fetch(one.id)
+                    done_rows.add(text.row)
+        for pending_text, _ in zip(
+            [text for text in texts if text.row not in done_rows], self._time_slice(), strict=False
+        ):
+            if await self._retention.has_room(pending_text.size):
+                self._without_room.pop(pending_text.id, None)
+                await self._fetch(pending_text.id)
             else:
-                self._without_room[one.id] = one.circle
-            self._retries.tried([one.id])
+                self._without_room[pending_text.id] = pending_text.circle
+            self._retries.record_attempts([pending_text.id])
 
-    async def _fetch_files(self, duties: Sequence[Duty]) -> None:
-        here = []
-        for (turns, one), _ in zip(duties, self._step(), strict=False):
+    async def _fetch_files(self, duties: Sequence[CopyDuty]) -> None:
+        stored_files = []
+        for (turns, file), _ in zip(duties, self._time_slice(), strict=False):
             # Only the first in the order dial a holder. Hundreds would push out its neighbours.
-            if one.is_here or (
-                await self._room.has_room(one.size, _FILES_SHARE)
-                and await self._fetch(one.id, dial=not turns)
+            if file.is_here or (
+                await self._retention.has_room(file.size, _FILES_SHARE)
+                and await self._fetch(file.id, dial=not turns)
             ):
-                here.append(one)
-            self._retries.tried([one.id])
-        await self._state(here, held=True)
+                stored_files.append(file)
+            self._retries.record_attempts([file.id])
+        await self._announce_copies(stored_files, is_stored=True)
 
     async def _fetch(self, version: Cid, *, dial: bool = False) -> bool:
-        held = await self._env.store.read(lambda db: get(db, version))
+        stored = await self._env.store.read(lambda db: get(db, version))
         try:
-            return held is not None and await self._fetcher.fetch(held, _PATIENCE_SECONDS, dial=dial)
+            return stored is not None and await self._fetcher.fetch(stored, _FETCH_TIMEOUT_SECONDS, dial=dial)
         except DomainError as error:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)
             return False
 
-    async def _state(self, files: Sequence[Content], *, held: bool) -> None:
+    async def _announce_copies(self, files: Sequence[Content], *, is_stored: bool) -> None:
         """Tell the members that files are here, or no longer."""
 
-        def work(db: sqlite3.Connection) -> list[Record]:
+        def write_statements(db: sqlite3.Connection) -> list[Record]:
             written: list[Record] = []
-            for circle in {one.circle for one in files}:
+            for circle in {file.circle for file in files}:
                 if (key := writing_key(db, self._people.view, circle)) is not None:
-                    fields = copies_fields((one.id for one in files if one.circle == circle), held=held)
+                    fields = copies_fields(
+                        (file.id for file in files if file.circle == circle), held=is_stored
+                    )
                     written += write_sealed(
-                        db, self._env, circle, key, KIND, fields, expires=self._env.now() + LIFETIME_MS
+                        db,
+                        self._env,
+                        circle,
+                        key,
+                        KIND,
+                        fields,
+                        expires=self._env.now() + STATEMENT_LIFETIME_MS,
                     )
             return written
 
         # After a restore the circle's key may be an outdated one.
         if files and not self._env.store.pause.is_on:
-            self._announce(await self._env.store.write(work))
+            self._announce(await self._env.store.write(write_statements))
 
 
-def _records(db: sqlite3.Connection, contents: Sequence[Content]) -> list[Record]:
-    return [held.record for one in contents if (held := get(db, one.id)) is not None]
+def _read_records(db: sqlite3.Connection, contents: Sequence[Content]) -> list[Record]:
+    return [stored.record for content in contents if (stored := get(db, content.id)) is not None]

@@ -13,25 +13,25 @@ from pknd.social.circles.holders import kept_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts
 
-RENEW_MS = 30 * 24 * 3_600_000
-LIFETIME_MS = 3 * RENEW_MS
+STATEMENT_RENEWAL_MS = 30 * 24 * 3_600_000
+STATEMENT_LIFETIME_MS = 3 * STATEMENT_RENEWAL_MS
 """Of a statement about copies. After it a machine that was lost no longer counts."""
 
 
-class Duty(NamedTuple):
+class CopyDuty(NamedTuple):
     """A file to fetch if it is missing, and to confirm, after so many turns."""
 
-    turns: int
+    turns_to_wait: int
     content: Content
 
 
 @dataclass(slots=True)
 class MirrorPlan:
-    """`texts` are missing, `lost` are files to disown."""
+    """`texts` are missing, `lost_files` are files to disown."""
 
     texts: list[Content] = field(default_factory=list)
-    files: list[Duty] = field(default_factory=list)
-    lost: list[Content] = field(default_factory=list)
+    files: list[CopyDuty] = field(default_factory=list)
+    lost_files: list[Content] = field(default_factory=list)
 
 
 def plan_mirror(
@@ -42,18 +42,20 @@ def plan_mirror(
     me = view.me
     plan = MirrorPlan(missing_texts(db, view.circles))
     for file in kept_files(db, view, view.circles, now=now):
-        one, said, holders = file.content, file.copies.get((me, device)), file.holders
-        if said is not None and not one.is_here:
-            plan.lost.append(one)
-        elif said is not None:
-            if now - said > RENEW_MS and (helper or rank_among(holders, me, one.payload) < HOLDERS):
-                plan.files.append(Duty(0, one))
+        content, announced_at, holders = file.content, file.copies.get((me, device)), file.holders
+        if announced_at is not None and not content.is_here:
+            plan.lost_files.append(content)
+        elif announced_at is not None:
+            if now - announced_at > STATEMENT_RENEWAL_MS and (
+                helper or rank_among(holders, me, content.payload) < HOLDERS
+            ):
+                plan.files.append(CopyDuty(0, content))
         elif helper:
-            plan.files.append(Duty(0, one))
+            plan.files.append(CopyDuty(0, content))
         elif len(holders) < HOLDERS:
-            turns = turns_to_wait(me, one.payload, file.members - {one.author}, holders)
+            turns = turns_to_wait(me, content.payload, file.members - {content.author}, holders)
             if turns is not None:
-                plan.files.append(Duty(turns, one))
-    plan.texts.sort(key=lambda one: (not one.is_head, one.size))
-    plan.files.sort(key=lambda duty: (not duty.content.is_head, duty.turns))
+                plan.files.append(CopyDuty(turns, content))
+    plan.texts.sort(key=lambda text: (not text.is_head, text.size))
+    plan.files.sort(key=lambda duty: (not duty.content.is_head, duty.turns_to_wait))
     return plan

@@ -24,11 +24,11 @@ from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_o
 from pknd.storage.store.contents.reading import missing_block
 from pknd.storage.store.errors import NothingStays
 
-WINDOW = 256
+WINDOW_BLOCKS = 256
 """Blocks that are looked for at a time: one `have` message."""
 _MAX_RESCANS = 5
 """A fetch ends when received blocks were gone again so many times: the disk does not keep them."""
-_ANEW_S = 0.125
+_RESCAN_DELAY_S = 0.125
 """Pause before all blocks are looked for again. It doubles each time."""
 
 
@@ -41,24 +41,24 @@ class MissingBlocks:
 
     def __init__(self, env: Environment, item: FetchedItem, payload: Payload) -> None:
         self.window: dict[Cid, WantedBlock] = {}
-        self.has_looked = False
+        self.is_window_filled = False
         """Whether `window` was filled."""
         self._env = env
         self._item = item
         self._payload = payload
         self._walk: PayloadWalk
-        self._focus = 0
+        self._read_offset = 0
         self._missing: set[Cid] = set()
-        self._moved = True
-        self._looks = 0
-        self._had: set[Cid] = set()
+        self._needs_refill = True
+        self._rescan_count = 0
+        self._received_manifests: set[Cid] = set()
         """Received manifests."""
 
-    def begin(self) -> None:
+    def start_walk(self) -> None:
         """Start from the root of the payload, the first time or again."""
         self._walk = PayloadWalk(self._payload)
         self._missing.clear()
-        self._moved = True
+        self._needs_refill = True
 
     @property
     def is_empty(self) -> bool:
@@ -68,49 +68,53 @@ class MissingBlocks:
     def __contains__(self, cid: Cid) -> bool:
         return cid in self._missing
 
-    def read_at(self, stored: int) -> bool:
+    def prioritise_from(self, offset: int) -> bool:
         """Put the blocks from this stored byte on first. Return whether the position changed."""
-        moved = stored != self._focus
-        self._focus = stored
-        self._moved = self._moved or moved
-        return moved
+        has_moved = offset != self._read_offset
+        self._read_offset = offset
+        self._needs_refill = self._needs_refill or has_moved
+        return has_moved
 
-    async def look(self, received: Callable[[], Collection[Cid]]) -> bool:
-        """Fill the window with blocks that are neither here nor `received`. Return whether it may have
+    async def refill_window(self, get_received: Callable[[], Collection[Cid]]) -> bool:
+        """Fill the window with blocks that are neither here nor `get_received`. Return whether it may have
         changed."""
-        if not self._moved:
+        if not self._needs_refill:
             return False
-        self._moved = False
+        self._needs_refill = False
         while True:
             # More blocks may have arrived while the store was read.
-            coming = received()
-            ahead = self._walk.ahead(WINDOW, begin=self._focus)
-            unseen = [one for one in ahead if one.cid not in self._missing and one.cid not in coming]
-            if not unseen:
+            received_cids = get_received()
+            next_blocks = self._walk.ahead(WINDOW_BLOCKS, begin=self._read_offset)
+            unchecked = [
+                block
+                for block in next_blocks
+                if block.cid not in self._missing and block.cid not in received_cids
+            ]
+            if not unchecked:
                 break
-            await self._pass_over(unseen)
-        self.window = {one.cid: one for one in ahead if one.cid not in coming}
-        self.has_looked = True
+            await self._skip_stored_blocks(unchecked)
+        self.window = {block.cid: block for block in next_blocks if block.cid not in received_cids}
+        self.is_window_filled = True
         return True
 
-    def kept(self, blocks: Sequence[ReceivedBlock]) -> None:
+    def on_blocks_written(self, blocks: Sequence[ReceivedBlock]) -> None:
         """Note blocks that are on disk now, and look below the manifests among them."""
         by_cid = {block.cid: block for block in blocks}
-        for one in self._walk.ahead(WINDOW, begin=self._focus):
-            received = by_cid.get(one.cid)
+        for wanted in self._walk.ahead(WINDOW_BLOCKS, begin=self._read_offset):
+            received = by_cid.get(wanted.cid)
             if received is None:
                 continue
-            check_length(one, received.size)
-            if one.level == 0:
-                self._walk.pass_over(one)
+            check_length(wanted, received.size)
+            if wanted.level == 0:
+                self._walk.pass_over(wanted)
                 continue
-            self._had.add(one.cid)
+            self._received_manifests.add(wanted.cid)
             if isinstance(received.block, bytes):
-                self._walk.receive(received.block, one)
+                self._walk.receive(received.block, wanted)
         self._missing -= by_cid.keys()
-        self._moved = True
+        self._needs_refill = True
 
-    async def note_complete(self) -> bool:
+    async def try_mark_complete(self) -> bool:
         """Mark the payload complete if all blocks are here; otherwise look again after a growing pause.
 
         Retention may have removed a block meanwhile, or the disk may have damaged one.
@@ -118,57 +122,63 @@ class MissingBlocks:
         Raises:
             NothingStays: blocks were gone again too often.
         """
-        files, record, payload = self._env.store.files, self._item.row, self._payload
+        files, row, payload = self._env.store.files, self._item.row, self._payload
 
-        def look(db: sqlite3.Connection) -> int | None:
-            if missing_block(db, files, payload) is not None or lost_original(db, record) is not None:
+        def count_if_complete(db: sqlite3.Connection) -> int | None:
+            if missing_block(db, files, payload) is not None or lost_original(db, row) is not None:
                 return None
-            return count_used(db, record)
+            return count_used(db, row)
 
-        count = await self._env.store.read(look)
+        count = await self._env.store.read(count_if_complete)
 
-        def work(db: sqlite3.Connection) -> bool:
-            if count is None or count_used(db, record) != count:
+        def mark_if_unchanged(db: sqlite3.Connection) -> bool:
+            if count is None or count_used(db, row) != count:
                 return False
-            set_complete(db, record)
+            set_complete(db, row)
             return True
 
-        if await self._item.write(work):
+        if await self._item.write(mark_if_unchanged):
             return True
-        self._look_anew()
-        await asyncio.sleep(_ANEW_S * 2**self._looks)
-        self.begin()
+        self._count_rescan()
+        await asyncio.sleep(_RESCAN_DELAY_S * 2**self._rescan_count)
+        self.start_walk()
         return False
 
-    def _look_anew(self) -> None:
-        self._looks += 1
-        if self._looks > _MAX_RESCANS:
+    def _count_rescan(self) -> None:
+        self._rescan_count += 1
+        if self._rescan_count > _MAX_RESCANS:
             raise NothingStays(self._env.store.path)
 
-    async def _pass_over(self, unseen: Sequence[WantedBlock]) -> None:
-        files, record = self._env.store.files, self._item.row
+    async def _skip_stored_blocks(self, unchecked: Sequence[WantedBlock]) -> None:
+        files, row = self._env.store.files, self._item.row
 
-        def work(db: sqlite3.Connection) -> tuple[dict[Cid, HeldBlock], dict[Cid, bytes]]:
+        def read_stored(db: sqlite3.Connection) -> tuple[dict[Cid, HeldBlock], dict[Cid, bytes]]:
             # Blocks that the disk has damaged, and those of an own file that has changed, count as missing.
-            cids = {one.cid for one in unseen}
-            held = held_blocks(db, cids - files.spoiled - cids_of_lost_originals(db, cids), record=record)
+            cids = {wanted.cid for wanted in unchecked}
+            stored_blocks = held_blocks(
+                db, cids - files.spoiled - cids_of_lost_originals(db, cids), record=row
+            )
             manifests = {}
-            for one in unseen:
-                if one.level and one.cid in held and (block := get_block(db, files, one.cid)) is not None:
-                    manifests[one.cid] = block
-            return held, manifests
+            for wanted in unchecked:
+                if (
+                    wanted.level
+                    and wanted.cid in stored_blocks
+                    and (block := get_block(db, files, wanted.cid)) is not None
+                ):
+                    manifests[wanted.cid] = block
+            return stored_blocks, manifests
 
-        held, manifests = await self._env.store.read(work)
-        for one in unseen:
-            if one.level and one.cid in manifests:
-                self._walk.chunks_below(manifests[one.cid], one)
-            elif one.level == 0 and one.cid in held:
+        stored_blocks, manifests = await self._env.store.read(read_stored)
+        for wanted in unchecked:
+            if wanted.level and wanted.cid in manifests:
+                self._walk.chunks_below(manifests[wanted.cid], wanted)
+            elif wanted.level == 0 and wanted.cid in stored_blocks:
                 # Another item may have brought the same block, at another place of its tree.
-                check_length(one, held[one.cid].size)
-                self._walk.pass_over(one)
+                check_length(wanted, stored_blocks[wanted.cid].size)
+                self._walk.pass_over(wanted)
             else:
-                if one.cid in self._had:
-                    self._look_anew()
-                self._missing.add(one.cid)
-        if unused := [cid for cid, block in held.items() if not block.is_used]:
-            await self._item.write(lambda db: use_blocks(db, unused, record=record))
+                if wanted.cid in self._received_manifests:
+                    self._count_rescan()
+                self._missing.add(wanted.cid)
+        if unused := [cid for cid, block in stored_blocks.items() if not block.is_used]:
+            await self._item.write(lambda db: use_blocks(db, unused, record=row))

@@ -19,8 +19,8 @@ from pknd.storage.store.store import Store
 
 
 @value_class
-class _Touched:
-    """An own file of the size that it had, with another time; `parts` (position, CID) are read from it."""
+class _TouchedFile:
+    """An own file of the size that it had, with another time; `blocks` (position, CID) are read from it."""
 
     row: int
     path: Path
@@ -28,48 +28,48 @@ class _Touched:
     mtime_ns: int
     key: bytes | None
     pieces: tuple[Piece, ...]
-    parts: tuple[tuple[int, Cid], ...]
+    blocks: tuple[tuple[int, Cid], ...]
 
 
-async def readopt(store: Store, records: Sequence[int]) -> None:
+async def readopt_own_files(store: Store, record_rows: Sequence[int]) -> None:
     """Read the contents of records from their own files again where the bytes of these are what they were.
     Whole files are read, up to the first difference."""
-    for file in await store.read(lambda db: _touched(db, records)):
-        if await asyncio.to_thread(_is_as_it_was, file):
-            await store.write(partial(_take_as_it_is, file=file))
+    for file in await store.read(lambda db: _find_touched_files(db, record_rows)):
+        if await asyncio.to_thread(_has_same_bytes, file):
+            await store.write(partial(_update_mtime, file=file))
 
 
-def _touched(db: sqlite3.Connection, records: Sequence[int]) -> list[_Touched]:
-    found: dict[int, _Touched] = {}
-    for record in records:
-        for row, _ in lost_own_files(db, record):
-            if row in found:
+def _find_touched_files(db: sqlite3.Connection, record_rows: Sequence[int]) -> list[_TouchedFile]:
+    files: dict[int, _TouchedFile] = {}
+    for record_row in record_rows:
+        for row, _ in lost_own_files(db, record_row):
+            if row in files:
                 continue
             path_bytes, size, key, pieces = db.execute(
                 "SELECT path, size, key, pieces FROM own_file WHERE rowid = ?", (row,)
             ).fetchone()
             path = Path(os.fsdecode(path_bytes))
             try:
-                about = path.stat()
+                file_stat = path.stat()
             except OSError:
                 continue
-            if stat.S_ISREG(about.st_mode) and about.st_size == size:
-                parts = db.execute(
+            if stat.S_ISREG(file_stat.st_mode) and file_stat.st_size == size:
+                blocks = db.execute(
                     "SELECT position, cid FROM block WHERE own_file = ? ORDER BY position", (row,)
                 ).fetchall()
-                found[row] = _Touched(
+                files[row] = _TouchedFile(
                     row,
                     path,
                     size,
-                    about.st_mtime_ns,
+                    file_stat.st_mtime_ns,
                     key,
                     unpacked(pieces),
-                    tuple((at, Cid(cid)) for at, cid in parts),
+                    tuple((position, Cid(cid)) for position, cid in blocks),
                 )
-    return list(found.values())
+    return list(files.values())
 
 
-def _take_as_it_is(db: sqlite3.Connection, file: _Touched) -> None:
+def _update_mtime(db: sqlite3.Connection, file: _TouchedFile) -> None:
     # The row may have passed to another file while this one was read.
     db.execute(
         "UPDATE own_file SET mtime_ns = ? WHERE rowid = ? AND path = ? AND size = ?",
@@ -77,9 +77,9 @@ def _take_as_it_is(db: sqlite3.Connection, file: _Touched) -> None:
     )
 
 
-def _is_as_it_was(file: _Touched) -> bool:
+def _has_same_bytes(file: _TouchedFile) -> bool:
     try:
-        for position, cid in file.parts:
+        for position, cid in file.blocks:
             read_own_file(file.path, file.size, file.mtime_ns, file.key, position, cid, pieces=file.pieces)
     except OriginalChanged:
         return False

@@ -16,34 +16,34 @@ class ReadAhead:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._cid: Cid | None = None
-        self._reading: asyncio.Future[bytes | None] | None = None
+        self._prefetched_cid: Cid | None = None
+        self._prefetch_task: asyncio.Future[bytes | None] | None = None
 
-    def begin(self, cid: Cid) -> None:
+    def prefetch(self, cid: Cid) -> None:
         """That block will be wanted next."""
-        self._cid = cid
-        self._reading = asyncio.ensure_future(self._read(cid))
-        self._reading.add_done_callback(_heard)
+        self._prefetched_cid = cid
+        self._prefetch_task = asyncio.ensure_future(self._read(cid))
+        self._prefetch_task.add_done_callback(_ignore_exception)
 
-    async def block(self, cid: Cid) -> bytes | None:
+    async def read_block(self, cid: Cid) -> bytes | None:
         """None: it is not here. Raises OriginalChanged."""
-        reading, begun = self._reading, self._cid
-        self._reading = self._cid = None
-        if reading is not None and begun == cid:
+        task, prefetched_cid = self._prefetch_task, self._prefetched_cid
+        self._prefetch_task = self._prefetched_cid = None
+        if task is not None and prefetched_cid == cid:
             with contextlib.suppress(OriginalChanged):
-                if (block := await reading) is not None:
+                if (block := await task) is not None:
                     return block
         # What was not here when it was looked for ahead may have come since.
         return await self._read(cid)
 
     def close(self) -> None:
-        if self._reading is not None:
-            self._reading.cancel()
+        if self._prefetch_task is not None:
+            self._prefetch_task.cancel()
 
     async def _read(self, cid: Cid) -> bytes | None:
         return await asyncio.to_thread(self._store.read_now, lambda db: get_block(db, self._store.files, cid))
 
 
-def _heard(reading: asyncio.Future[bytes | None]) -> None:
-    if not reading.cancelled():
-        reading.exception()  # whoever needs the block is told; there may be nobody
+def _ignore_exception(task: asyncio.Future[bytes | None]) -> None:
+    if not task.cancelled():
+        task.exception()  # whoever needs the block is told; there may be nobody

@@ -18,7 +18,7 @@ from pknd.network.channel.errors import ConnectionClosed
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.store import Store
 
-_PATIENCE_S = 5.0
+_REPLY_TIMEOUT_S = 5.0
 
 
 class SmallContent(NamedTuple):
@@ -29,9 +29,9 @@ class SmallContent(NamedTuple):
     size: int
 
 
-def in_requests(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
+def batch_small_contents(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
     """Divide the small contents of some records into parts that fit into one reply."""
-    part: list[SmallContent] = []
+    batch: list[SmallContent] = []
     total = 0
     for record in records:
         payload = record.body.payload if isinstance(record.body, Item) else None
@@ -40,74 +40,75 @@ def in_requests(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
         size = stored_size(payload.size, sealed=payload.key is not None)
         if size > m.SMALL_BLOCK_BYTES:
             continue
-        if total + size > m.MAX_RECORD_BYTES or len(part) == m.MAX_IDS_PER_REQUEST:
-            yield part
-            part, total = [], 0
-        part.append(SmallContent(record, payload.cid, size))
+        if total + size > m.MAX_RECORD_BYTES or len(batch) == m.MAX_IDS_PER_REQUEST:
+            yield batch
+            batch, total = [], 0
+        batch.append(SmallContent(record, payload.cid, size))
         total += size
-    if part:
-        yield part
+    if batch:
+        yield batch
 
 
-async def lacked_by_all(peers: list[Connection], cids: Set[Cid]) -> set[Cid]:
+async def find_unavailable_blocks(peers: list[Connection], cids: Set[Cid]) -> set[Cid]:
     """Pick those of up to `MAX_IDS_PER_REQUEST` blocks that no peer offers.
 
     A silent peer is taken off the list.
     """
     have = m.Have(tuple(cids))
 
-    async def offers(peer: Connection) -> Iterable[Cid]:
+    async def ask_offered(peer: Connection) -> Iterable[Cid]:
         try:
-            reply = await peer.request(have, timeout_s=_PATIENCE_S)
+            reply = await peer.request(have, timeout_s=_REPLY_TIMEOUT_S)
         except (ConnectionClosed, TimeoutError):
             peers.remove(peer)
             return ()
         return compress(have.cids, reply.held) if isinstance(reply, m.Holds) else cids
 
-    return set(cids).difference(*await asyncio.gather(*map(offers, peers if cids else ())))
+    return set(cids).difference(*await asyncio.gather(*map(ask_offered, peers if cids else ())))
 
 
-class SmallContents:
+class SmallContentFetcher:
     """The quick way for what peers give at once. A `ContentDownload` finds out why the rest does not come."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._unable: WeakSet[Connection] = WeakSet()
+        self._unsupported_peers: WeakSet[Connection] = WeakSet()
         """Connections that do not know the request, or did not answer it in time."""
 
-    async def fetch(self, wanted: Sequence[SmallContent], connections: Sequence[Connection]) -> list[int]:
-        """Fetch a part of `in_requests`, and return the rows of the records whose content is here now.
+    async def fetch(self, contents: Sequence[SmallContent], connections: Sequence[Connection]) -> list[int]:
+        """Fetch a part of `batch_small_contents`, and return the rows of the records whose content is here
+        now.
 
         Raises:
             DiskFull.
         """
         blocks: dict[Cid, bytes] = {}
         for connection in connections:
-            cids = {one.cid for one in wanted if one.record.author == connection.peer.author}
-            blocks |= await self._ask(connection, cids - blocks.keys())
+            cids = {content.cid for content in contents if content.record.author == connection.peer.author}
+            blocks |= await self._request_blocks(connection, cids - blocks.keys())
         # What a connected author left out mostly comes over HTTP, and must not wait for every other peer.
         connected = {connection.peer.author for connection in connections}
-        of_absent = {one.cid for one in wanted if one.record.author not in connected}
+        offline_author_cids = {content.cid for content in contents if content.record.author not in connected}
         for connection in connections:
-            blocks |= await self._ask(connection, of_absent - blocks.keys())
+            blocks |= await self._request_blocks(connection, offline_author_cids - blocks.keys())
         payloads = {
             record.id: blocks[cid]
-            for record, cid, size in wanted
+            for record, cid, size in contents
             if cid in blocks and len(blocks[cid]) == size
         }
         if not payloads:
             return []
         return await self._store.write(lambda db: put_payloads(db, self._store.files, payloads))
 
-    async def _ask(self, connection: Connection, cids: Set[Cid]) -> dict[Cid, bytes]:
-        if not cids or connection in self._unable:
+    async def _request_blocks(self, connection: Connection, cids: Set[Cid]) -> dict[Cid, bytes]:
+        if not cids or connection in self._unsupported_peers:
             return {}
         try:
-            reply = await connection.request(m.Get(tuple(cids)), timeout_s=_PATIENCE_S)
+            reply = await connection.request(m.Get(tuple(cids)), timeout_s=_REPLY_TIMEOUT_S)
         except (ConnectionClosed, TimeoutError):
             reply = None
         if not isinstance(reply, m.Blocks):
-            self._unable.add(connection)
+            self._unsupported_peers.add(connection)
             return {}
         blocks = {raw_cid(block): block for block in reply.blocks}
         if not blocks.keys() <= cids:

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import select_in
 
-ROUNDS = 3
+STRIKE_LIMIT = 3
 """Answers "I do not have the text" from the signing device until its summary counts less. A single answer may
 be an accident, such as a file that is being replaced."""
 MAX_TRACKED_RECORDS = 10_000
@@ -23,10 +23,10 @@ out before any of them was counted often enough."""
 
 
 @value_class
-class _Noted:
+class _Strikes:
     row: int
-    rounds: int
-    at: float
+    count: int
+    updated_at: float
 
 
 class WithheldTexts:
@@ -37,46 +37,51 @@ class WithheldTexts:
 
     def __init__(self, spacing_s: float) -> None:
         self._spacing_s = spacing_s
-        self._noted: OrderedDict[Cid, _Noted] = OrderedDict()
+        self._strikes: OrderedDict[Cid, _Strikes] = OrderedDict()
         """Ordered by the time of the last answer."""
-        self.records: Mapping[int, Cid] = {}
+        self.demoted_records: Mapping[int, Cid] = {}
         """Records whose summaries count less, by row. Each change makes a new object, so other threads may
         read it. The store reuses rows, so compare the id too."""
 
-    def absent(self, record: Cid, row: int, now: float) -> None:
+    def record_absence(self, record: Cid, row: int, now: float) -> None:
         """Note that the device that signed a record does not have its text."""
-        noted = self._noted.get(record)
-        if noted is not None and now < noted.at + self._spacing_s:
+        strikes = self._strikes.get(record)
+        if strikes is not None and now < strikes.updated_at + self._spacing_s:
             return
-        self._note(record, _Noted(row, 1 if noted is None else noted.rounds + 1, now))
+        self._set_strikes(record, _Strikes(row, 1 if strikes is None else strikes.count + 1, now))
 
-    def contradicted(self, record: Cid, row: int, now: float) -> None:
+    def record_contradiction(self, record: Cid, row: int, now: float) -> None:
         """Note that a record's content is not what the record says. Its signature proves that."""
-        self._note(record, _Noted(row, ROUNDS, now))
+        self._set_strikes(record, _Strikes(row, STRIKE_LIMIT, now))
 
     def forget(self, records: Collection[Cid]) -> None:
         """Forget records whose texts are here now, or that are gone."""
-        known = {record for record in records if self._noted.pop(record, None) is not None}
-        if known and not known.isdisjoint(self.records.values()):
-            self.records = {row: record for row, record in self.records.items() if record not in known}
+        forgotten = {record for record in records if self._strikes.pop(record, None) is not None}
+        if forgotten and not forgotten.isdisjoint(self.demoted_records.values()):
+            self.demoted_records = {
+                row: record for row, record in self.demoted_records.items() if record not in forgotten
+            }
 
-    def _note(self, record: Cid, noted: _Noted) -> None:
-        before = self._noted.get(record)
-        if before is None and len(self._noted) >= MAX_TRACKED_RECORDS:
-            oldest = next(iter(self._noted))
+    def _set_strikes(self, record: Cid, strikes: _Strikes) -> None:
+        previous = self._strikes.get(record)
+        if previous is None and len(self._strikes) >= MAX_TRACKED_RECORDS:
+            oldest = next(iter(self._strikes))
             # A contradicted record is noted only once, since it is not requested again.
-            if noted.rounds < ROUNDS and noted.at < self._noted[oldest].at + _STALE_S:
+            if (
+                strikes.count < STRIKE_LIMIT
+                and strikes.updated_at < self._strikes[oldest].updated_at + _STALE_S
+            ):
                 return
             self.forget({oldest})
-        elif before is not None and before.row != noted.row:
+        elif previous is not None and previous.row != strikes.row:
             self.forget({record})
-        self._noted[record] = noted
-        self._noted.move_to_end(record)
-        if noted.rounds >= ROUNDS and self.records.get(noted.row) != record:
-            self.records = {**self.records, noted.row: record}
+        self._strikes[record] = strikes
+        self._strikes.move_to_end(record)
+        if strikes.count >= STRIKE_LIMIT and self.demoted_records.get(strikes.row) != record:
+            self.demoted_records = {**self.demoted_records, strikes.row: record}
 
 
-def gone_of(db: sqlite3.Connection, records: Mapping[int, Cid]) -> set[Cid]:
+def find_resolved_records(db: sqlite3.Connection, records: Mapping[int, Cid]) -> set[Cid]:
     """Return those of the records that are gone, or whose text is here."""
     missing = select_in(
         db,

@@ -23,21 +23,27 @@ async def caught_up_with_devices(
     store, me, connections = env.store, env.keys.author, channel.connections
 
     def have_own_state() -> bool:
-        return all(exchange.has_state_of(one) for one in connections.values() if one.peer.author == me)
+        return all(
+            exchange.has_state_of(connection)
+            for connection in connections.values()
+            if connection.peer.author == me
+        )
 
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
-            await dialer.dials_ended(await store.read(lambda db: devices_of(db, me)))
-            own = {device for device, connection in connections.items() if connection.peer.author == me}
+            await dialer.wait_for_dials(await store.read(lambda db: devices_of(db, me)))
+            own_devices = {
+                device for device, connection in connections.items() if connection.peer.author == me
+            }
             while True:
                 # The own state has the keys of private items.
                 await store.changes.until(have_own_state, Topic.SYNC, seconds=seconds)
-                await sync.people_changed()
-                await sync.caught_up(seconds, compared=True)
-                if own <= connections.keys() and have_own_state():
+                await sync.on_people_changed()
+                await sync.wait_until_caught_up(seconds, compared=True)
+                if own_devices <= connections.keys() and have_own_state():
                     return
                 # New keys can end a connection, which is then dialled again.
                 if not await store.changes.until(
-                    lambda: own <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
+                    lambda: own_devices <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
                 ):
                     return

@@ -37,28 +37,31 @@ _MIN_RECORD_BYTES = 128
 
 
 @dataclass(slots=True)
-class _Sibling:
-    """A connected device of the user. `known`: blocks that it has; `batch`: those of an unfinished batch."""
+class _OwnDevice:
+    """A connected device of the user.
 
-    known: set[bytes] = field(default_factory=set)
+    `known_blocks`: blocks that it has; `batch`: those of an unfinished batch.
+    """
+
+    known_blocks: set[bytes] = field(default_factory=set)
     batch: list[bytes] = field(default_factory=list)
     batch_bytes: int = 0
-    due: Wakeup = field(default_factory=Wakeup)
-    is_heard: bool = False
+    wakeup: Wakeup = field(default_factory=Wakeup)
+    has_sent_state: bool = False
 
 
 class StateExchange:
-    """Keeper of one state on all devices. `changed` is told the topics in which something is new."""
+    """Keeper of one state on all devices. `on_changed` is told the topics in which something is new."""
 
     def __init__(
-        self, env: Environment, config: ConfigFile, changed: Callable[[set[str]], Awaitable[None]]
+        self, env: Environment, config: ConfigFile, on_changed: Callable[[set[str]], Awaitable[None]]
     ) -> None:
         self._env = env
         self._config = config
-        self._changed = changed
-        self._siblings: WeakKeyDictionary[Connection, _Sibling] = WeakKeyDictionary()
-        self._topics: set[str] = set()
-        self._due = env.store.changes.wakeup(Topic.OWN_STATE, Topic.SETTINGS)
+        self._on_changed = on_changed
+        self._own_devices: WeakKeyDictionary[Connection, _OwnDevice] = WeakKeyDictionary()
+        self._pending_topics: set[str] = set()
+        self._wakeup = env.store.changes.wakeup(Topic.OWN_STATE, Topic.SETTINGS)
         self._lock = asyncio.Lock()
         """Held from a look at the settings file to the end of the transaction that uses it."""
 
@@ -66,17 +69,19 @@ class StateExchange:
         """Sign changes when they happen, so that each has its time, and act on those of other devices."""
         while True:
             if await self._env.store.read(shares_state):
-                await self._settle()
-            await self._due.wait()
+                await self._process_changes()
+            await self._wakeup.wait()
 
     def has_state_of(self, connection: Connection) -> bool:
         """Tell whether the first batch of a connected own device is stored."""
-        return connection in self._siblings and self._siblings[connection].is_heard
+        return connection in self._own_devices and self._own_devices[connection].has_sent_state
 
     async def begin_sharing(self) -> None:
         """Sign the whole state before a device joins."""
         async with self._lock:
-            self._note(await self._env.store.write(lambda db: self._state(db).sign_changes(is_source=True)))
+            self._queue_topics(
+                await self._env.store.write(lambda db: self._own_state(db).sign_changes(is_source=True))
+            )
 
     @contextlib.asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
@@ -85,31 +90,36 @@ class StateExchange:
             yield
             return
         async with asyncio.TaskGroup() as tasks:
-            telling = tasks.create_task(self._tell(connection))
+            sender = tasks.create_task(self._send_changes(connection))
             yield
-            telling.cancel()
+            sender.cancel()
 
-    async def _tell(self, connection: Connection) -> None:
-        sibling = self._siblings.setdefault(connection, _Sibling())
+    async def _send_changes(self, connection: Connection) -> None:
+        own_device = self._own_devices.setdefault(connection, _OwnDevice())
 
         def work(db: sqlite3.Connection) -> tuple[set[str], list[bytes]]:
-            state = self._state(db)
-            return (state.sign_changes(), state.blocks()) if self._is_own(db, connection) else (set(), [])
+            state = self._own_state(db)
+            return (
+                (state.sign_changes(), state.blocks()) if self._is_own_device(db, connection) else (set(), [])
+            )
 
-        async def sign() -> list[bytes]:
+        async def sign_state() -> list[bytes]:
             async with self._lock:
                 topics, blocks = await self._env.store.write(work)
-            self._note(topics)
+            self._queue_topics(topics)
             return blocks
 
         with contextlib.suppress(ConnectionClosed):
             while True:
                 # The daemon must hear of what was signed, such as a new key, also if the connection ends.
-                blocks = await asyncio.shield(sign())
-                new, sibling.known = [block for block in blocks if block not in sibling.known], set(blocks)
-                for message in _messages(new):
+                blocks = await asyncio.shield(sign_state())
+                new_blocks, own_device.known_blocks = (
+                    [block for block in blocks if block not in own_device.known_blocks],
+                    set(blocks),
+                )
+                for message in _split_into_messages(new_blocks):
                     await connection.send(message)
-                await sibling.due.wait()
+                await own_device.wakeup.wait()
 
     async def receive(self, connection: Connection, message: m.Own) -> None:
         """Take a batch once it is whole: a new key must not be here before the loss of trust that caused it.
@@ -119,45 +129,47 @@ class StateExchange:
         """
         if connection.peer.author != self._env.keys.author:
             return
-        sibling = self._siblings.setdefault(connection, _Sibling())
+        own_device = self._own_devices.setdefault(connection, _OwnDevice())
         if any(len(block) < _MIN_RECORD_BYTES for block in message.blocks):
             raise ChannelError(CloseCode.BAD_RECORD, "a block is too short to be a record")
-        sibling.batch += message.blocks
-        sibling.batch_bytes += sum(map(len, message.blocks))
-        if sibling.batch_bytes > MAX_STATE_BYTES:
+        own_device.batch += message.blocks
+        own_device.batch_bytes += sum(map(len, message.blocks))
+        if own_device.batch_bytes > MAX_STATE_BYTES:
             raise ChannelError(CloseCode.OVER_BUDGET, "the own state is too large")
         if message.more:
             return
-        blocks, sibling.batch, sibling.batch_bytes = sibling.batch, [], 0
-        held = set(await self._env.store.read(lambda db: self._state(db).blocks()))
-        records = await asyncio.to_thread(_verified, (one for one in blocks if one not in held))
+        blocks, own_device.batch, own_device.batch_bytes = own_device.batch, [], 0
+        stored_blocks = set(await self._env.store.read(lambda db: self._own_state(db).blocks()))
+        records = await asyncio.to_thread(
+            _decode_and_verify, (block for block in blocks if block not in stored_blocks)
+        )
         try:
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
-            await asyncio.shield(self._take(connection, records))
+            await asyncio.shield(self._store_batch(connection, records))
         except DomainError as error:
             # Later batches build on this one. The next connection brings all again.
             raise ChannelError(CloseCode.GOING_AWAY, "the own state could not be stored") from error
-        sibling.is_heard = True
+        own_device.has_sent_state = True
         self._env.store.changes.tell(Topic.SYNC)
 
-    async def _take(self, connection: Connection, records: Sequence[Record]) -> None:
+    async def _store_batch(self, connection: Connection, records: Sequence[Record]) -> None:
         def work(db: sqlite3.Connection) -> set[str]:
-            if not self._is_own(db, connection):
+            if not self._is_own_device(db, connection):
                 return set()
             state_is_back(db, now=self._env.now(), by_words=is_recovering(self._env.home / "keys"))
-            return self._state(db).take(records)
+            return self._own_state(db).apply_records(records)
 
         async with self._lock:
-            self._note(await self._env.store.write(work))
+            self._queue_topics(await self._env.store.write(work))
 
-    def _note(self, topics: set[str]) -> None:
+    def _queue_topics(self, topics: set[str]) -> None:
         if topics:
-            self._topics |= topics
-            self._due.set()
+            self._pending_topics |= topics
+            self._wakeup.set()
 
-    async def _settle(self) -> None:
+    async def _process_changes(self) -> None:
         def work(db: sqlite3.Connection) -> tuple[set[str], dict[str, str | None]]:
-            state = self._state(db)
+            state = self._own_state(db)
             return state.sign_changes(), state.config_changes()
 
         async with self._lock:
@@ -167,26 +179,26 @@ class StateExchange:
                     await (self._config.unset(key) if text is None else self._config.set(key, text))
                 except (DomainError, OSError) as error:
                     log.event("devices.bad_setting", LogLevel.WARNING, key=key, error=str(error))
-        topics, self._topics = topics | self._topics, set()
+        topics, self._pending_topics = topics | self._pending_topics, set()
         if topics:
-            for sibling in self._siblings.values():
-                sibling.due.set()
+            for own_device in self._own_devices.values():
+                own_device.wakeup.set()
             try:
-                await self._changed(topics)
+                await self._on_changed(topics)
             except Exception:
-                self._topics |= topics
+                self._pending_topics |= topics
                 raise
 
-    def _state(self, db: sqlite3.Connection) -> OwnState:
+    def _own_state(self, db: sqlite3.Connection) -> OwnState:
         return OwnState(db, self._env, self._config.personal())
 
-    def _is_own(self, db: sqlite3.Connection, connection: Connection) -> bool:
+    def _is_own_device(self, db: sqlite3.Connection, connection: Connection) -> bool:
         """Tell whether the peer still belongs to the user. It may have joined through a third device."""
         ingest(db, connection.peer.device_record, now=self._env.now())
         return connection.peer.device in devices_of(db, self._env.keys.author)
 
 
-def _messages(blocks: Sequence[bytes]) -> Iterator[m.Own]:
+def _split_into_messages(blocks: Sequence[bytes]) -> Iterator[m.Own]:
     part: list[bytes] = []
     size = 0
     for block in blocks:
@@ -199,7 +211,7 @@ def _messages(blocks: Sequence[bytes]) -> Iterator[m.Own]:
         yield m.Own(tuple(part))
 
 
-def _verified(blocks: Iterable[bytes]) -> list[Record]:
+def _decode_and_verify(blocks: Iterable[bytes]) -> list[Record]:
     records = []
     for block in blocks:
         try:

@@ -18,8 +18,8 @@ from pkn_protocol.records.recovery import MAX_READERS
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
 from pknd.network.devices.exchange import StateExchange
-from pknd.network.invitations.admission import Guest, Spend, Unusable
-from pknd.network.invitations.service import InvitationDesk
+from pknd.network.invitations.admission import Guest, InvitationUnusable, MarkUsed
+from pknd.network.invitations.service import InvitationService
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import author_key
@@ -34,20 +34,23 @@ MAX_DEVICES = MAX_READERS - 1
 
 
 class DeviceInvitations:
-    """Invitations for machines of the user, and their admission. `admitted` gets each new `device` record."""
+    """Invitations for machines of the user, and their admission.
+
+    `on_admitted` gets each new `device` record.
+    """
 
     def __init__(
         self,
         env: Environment,
-        desk: InvitationDesk,
+        invitations: InvitationService,
         exchange: StateExchange,
-        admitted: Callable[[Sequence[Record]], Awaitable[None]],
+        on_admitted: Callable[[Sequence[Record]], Awaitable[None]],
     ) -> None:
         self._env = env
-        self._desk = desk
+        self._invitations = invitations
         self._exchange = exchange
-        self._admitted = admitted
-        self._keys: dict[int, Ed25519Key] = {}
+        self._on_admitted = on_admitted
+        self._author_keys: dict[int, Ed25519Key] = {}
         """The author key by the number of an open invitation. Typed words never reach the disk."""
 
     async def invite_device(self, request: InviteDeviceRequest) -> Invitation:
@@ -69,19 +72,21 @@ class DeviceInvitations:
                 f"you already have {MAX_DEVICES} devices, the maximum",
                 "remove one of them",
             )
-        key = await self._author_key(request.words)
-        made = await self._desk.invite(InviteRequest(minutes, None, request.addresses), Kind.DEVICE)
-        self._keys[made.number] = key
-        asyncio.get_running_loop().call_later(
-            (made.expires - env.now()) / 1000, self._keys.pop, made.number, None
+        key = await self._load_author_key(request.words)
+        invitation = await self._invitations.invite(
+            InviteRequest(minutes, None, request.addresses), Kind.DEVICE
         )
-        return made
+        self._author_keys[invitation.number] = key
+        asyncio.get_running_loop().call_later(
+            (invitation.expires - env.now()) / 1000, self._author_keys.pop, invitation.number, None
+        )
+        return invitation
 
-    async def __call__(self, guest: Guest, spend: Spend) -> bytes:
+    async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
         try:
             consent = Consent.decode(guest.data)
             # A guest who comes again gets the same record: one invitation admits one device.
-            record = None if guest.again else consent.signed_by(await self._key_for(guest))
+            record = None if guest.is_repeat else consent.signed_by(await self._author_key_for(guest))
         except ValueError as error:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"the request of the new device is invalid: {error}"
@@ -90,34 +95,36 @@ class DeviceInvitations:
 
         def work(db: sqlite3.Connection) -> bytes:
             if record is not None:
-                spend(db)
+                mark_used(db)
                 outcome = ingest(db, record, now=self._env.now())
                 if outcome.status not in (Status.ADDED, Status.KNOWN):
                     raise DomainError(ErrorCode.CONFLICT, f"the new device was refused: {outcome.reason}")
                 name_if_unnamed(db, consent.device, guest.name)
-            return self._reply(db, consent.device)
+            return self._build_reply(db, consent.device)
 
         reply = await self._env.store.write(work)
-        self._keys.pop(guest.invitation, None)
+        self._author_keys.pop(guest.invitation_number, None)
         if record is not None:
-            await self._admitted([record])
+            await self._on_admitted([record])
         return reply
 
-    def _reply(self, db: sqlite3.Connection, device: DeviceId) -> bytes:
+    def _build_reply(self, db: sqlite3.Connection, device: DeviceId) -> bytes:
         me = self._env.keys.author
         if device not in devices_of(db, me):
-            raise Unusable
+            raise InvitationUnusable
         blocks = [device_block(db, device), device_block(db, self._env.keys.device)]
         if (profile := current(db, me, "profile")) is not None:
             blocks += [device_block(db, profile.record.by), profile.record.block]
         return write_admission(list(dict.fromkeys(filter(None, blocks))))
 
-    async def _key_for(self, guest: Guest) -> Ed25519Key:
+    async def _author_key_for(self, guest: Guest) -> Ed25519Key:
         try:
-            return self._keys.get(guest.invitation) or await self._author_key(None)
+            return self._author_keys.get(guest.invitation_number) or await self._load_author_key(None)
         except DomainError:
             # The daemon was restarted, and the words are gone.
-            raise Unusable(JoinState.UNKNOWN) from None
+            raise InvitationUnusable(JoinState.UNKNOWN) from None
 
-    async def _author_key(self, words: str | None) -> Ed25519Key:
-        return await asyncio.to_thread(author_key, self._env.home / "keys", self._env.keys.author, words)
+    async def _load_author_key(self, recovery_words: str | None) -> Ed25519Key:
+        return await asyncio.to_thread(
+            author_key, self._env.home / "keys", self._env.keys.author, recovery_words
+        )

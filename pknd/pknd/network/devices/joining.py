@@ -28,11 +28,11 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
-from pknd.network.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
+from pknd.network.invitations.joining import ANSWER_TIMEOUT_SECONDS, CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE
 from pknd.network.invitations.reaching import InviterNotReached, dial_inviter
 from pknd.network.peers.address_book import INVITATION
 from pknd.network.peers.service import join_address
-from pknd.network.reach.memory import note_introducer
+from pknd.network.reach.memory import save_introducer
 from pknd.social.people.devices import host_name
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Listen
@@ -51,14 +51,14 @@ from pknd.storage.store.social.peers import add_address, save_book
 from pknd.storage.store.social.recovery import begin_recovery, state_is_back
 from pknd.storage.store.store import Store
 
-_REFUSALS = {
+_REFUSAL_MESSAGES = {
     m.JoinState.UNKNOWN: "the other machine no longer has this invitation",
-    m.JoinState.EXPIRED: EXPIRED,
+    m.JoinState.EXPIRED: EXPIRED_MESSAGE,
     m.JoinState.USED: "another machine has used this invitation",
 }
 
 
-def device_invitation(text: str, *, now: int) -> Invitation:
+def read_device_invitation(text: str, *, now: int) -> Invitation:
     """Read the invitation for a further machine.
 
     Raises:
@@ -71,8 +71,8 @@ def device_invitation(text: str, *, now: int) -> Invitation:
             "this invitation is for another person, not for a further machine",
             NextStep(Step.INVITE_DEVICE),
         )
-    if invitation.expires + CLOCKS_DIFFER_MS < now:
-        raise DomainError(ErrorCode.CONFLICT, EXPIRED, NextStep(Step.INVITE_DEVICE))
+    if invitation.expires + CLOCK_TOLERANCE_MS < now:
+        raise DomainError(ErrorCode.CONFLICT, EXPIRED_MESSAGE, NextStep(Step.INVITE_DEVICE))
     return invitation
 
 
@@ -103,21 +103,32 @@ class DeviceJoin:
                 f"{home.folder} already has another identity",
                 "name a new home with --home",
             )
-        connection, records = await self._admission(joining_seed(home.keys) or self.random_bytes(SEED_BYTES))
+        connection, records = await self._request_admission(
+            joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
+        )
         finish_joining(home.keys, connection.peer.author, records[0].block)
 
         def work(db: sqlite3.Connection) -> None:
             for record in records:
                 ingest(db, record, now=max(self.now, record.time))
             if connection.route.relay is not None:
-                note_introducer(db, connection.peer.author, connection.route.relay.author)
-            dialled = connection.route.relay or connection.peer
-            add_address(db, dialled.device, dialled.author, join_address(*connection.remote), Found.MANUAL)
-            named = [(to.host, to.port) for to in self.invitation.addresses if not connection.is_relayed]
+                save_introducer(db, connection.peer.author, connection.route.relay.author)
+            dialled_peer = connection.route.relay or connection.peer
+            add_address(
+                db, dialled_peer.device, dialled_peer.author, join_address(*connection.remote), Found.MANUAL
+            )
+            invitation_addresses = [
+                (address.host, address.port)
+                for address in self.invitation.addresses
+                if not connection.is_relayed
+            ]
             save_book(
                 db,
-                dialled.device,
-                {join_address(*to): (INVITATION, None) for to in named or [connection.remote]},
+                dialled_peer.device,
+                {
+                    join_address(*address): (INVITATION, None)
+                    for address in invitation_addresses or [connection.remote]
+                },
             )
             if is_new:
                 # Else friends would get an empty state to keep, in place of the person's.
@@ -132,14 +143,14 @@ class DeviceJoin:
         finally:
             await store.close()
 
-    async def _admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
-        network = self._guest_network(seed)
+    async def _request_admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
+        network = self._create_guest_network(seed)
         await network.start(Listen("127.0.0.1", 0), _GuestHandlers())
         try:
             connection = await dial_inviter(network, partial(dial_through, network), self.invitation)
-            return connection, await self._ask(connection, seed)
+            return connection, await self._send_join_request(connection, seed)
         except InviterNotReached as error:
-            problems = "; ".join(f"{one.address}: {one.problem}" for one in error.problems)
+            problems = "; ".join(f"{unreached.address}: {unreached.problem}" for unreached in error.problems)
             raise DomainError(
                 ErrorCode.UNREACHABLE,
                 f"the other machine was not reached ({problems})",
@@ -150,17 +161,19 @@ class DeviceJoin:
         finally:
             await network.stop()
 
-    async def _ask(self, connection: Connection, seed: bytes) -> list[Record]:
+    async def _send_join_request(self, connection: Connection, seed: bytes) -> list[Record]:
         consent = Consent.of(connection.peer.author, Ed25519Key.from_seed(seed), self.now)
         proof = proof_of(Kind.DEVICE, self.invitation.secret, connection.peer.transcript)
         # If the answer is lost, the next try is by the same guest and gets it again.
         keep_joining_seed(self.home.keys, seed)
         reply = await connection.request(
-            m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_SECONDS
+            m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_TIMEOUT_SECONDS
         )
-        if isinstance(reply, m.Joined) and reply.state in _REFUSALS:
+        if isinstance(reply, m.Joined) and reply.state in _REFUSAL_MESSAGES:
             keep_joining_seed(self.home.keys, None)
-            raise DomainError(ErrorCode.CONFLICT, _REFUSALS[reply.state], NextStep(Step.INVITE_DEVICE))
+            raise DomainError(
+                ErrorCode.CONFLICT, _REFUSAL_MESSAGES[reply.state], NextStep(Step.INVITE_DEVICE)
+            )
         try:
             data = reply.data if isinstance(reply, m.Joined) else b""
             return read_admission(data, connection.peer.author, consent.device)
@@ -171,7 +184,7 @@ class DeviceJoin:
                 "check the clocks of both, and the log there",
             ) from None
 
-    def _guest_network(self, seed: bytes) -> Network:
+    def _create_guest_network(self, seed: bytes) -> Network:
         """Make a network under keys for this purpose alone: a device belongs to its first author for good."""
         author_key, device_key = (
             Ed25519Key.from_seed(blake2b(key=seed, person=person, digest_size=SEED_BYTES).digest())
@@ -193,32 +206,32 @@ class DeviceJoin:
 class _GuestHandlers:
     """Handlers of a machine that has nothing yet, and only makes one request."""
 
-    def refusal(self, peer: PeerAuthenticated) -> str | None:
+    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
         return None
 
     def is_near(self, author: AuthorId) -> bool:
         return False
 
-    async def device_block(self, device: DeviceId) -> bytes | None:
+    async def read_device_record(self, device: DeviceId) -> bytes | None:
         return None
 
-    def told_time(self, device: DeviceId, time_ms: int) -> None:
+    def on_peer_time(self, device: DeviceId, time_ms: int) -> None:
         pass
 
     async def serve(self, connection: Connection) -> None:
         await asyncio.Event().wait()
 
-    async def message(self, connection: Connection, message: m.Message) -> None:
+    async def on_message(self, connection: Connection, message: m.Message) -> None:
         pass
 
-    async def request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
+    async def on_request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         yield m.Unsupported(type(message).__name__.lower())
 
-    async def block(self, connection: Connection, cid: Cid) -> bytes | None:
+    async def read_block(self, connection: Connection, cid: Cid) -> bytes | None:
         return None
 
-    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
+    def on_violation(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
         pass
 
-    def ended(self, connection: Connection) -> None:
+    def on_disconnected(self, connection: Connection) -> None:
         pass

@@ -31,7 +31,7 @@ from pknd.storage.store.social.teams import (
 
 _SAFE_CONFIG = {"default_audience": b"private", "give_leads": b"false"}
 """Values in place of a thief's. Other settings go back to their defaults."""
-_UNKNOWN_AGE = 0
+_UNKNOWN_TIME = 0
 
 
 @value_class
@@ -52,42 +52,46 @@ class OwnState:
         if removed_at(db, keys.author, keys.device) is not None:
             return set()
         name_if_unnamed(db, keys.device)
-        topics = self._replace_void()
-        held = held_settings(db)
+        topics = self._replace_void_settings()
+        settings = held_settings(db)
         # A release that did not know feeds has kept them without following them.
-        feeds = (one for one in held.values() if one.setting.topic == "feed")
-        if unread := [one.setting for one in feeds if one.seen == UNSET != one.setting.value]:
-            self._write(unread)
-        values = self._values()
-        now = self.env.now() if held or is_source else _UNKNOWN_AGE
-        gone = {key: UNSET for key, one in held.items() if _can_unset(one.setting)}
-        for key, value in (gone | values).items():
-            last = held.get(key)
-            if value == (UNSET if last is None else last.seen):
+        feeds = (stored for stored in settings.values() if stored.setting.topic == "feed")
+        if unfollowed_feeds := [
+            stored.setting for stored in feeds if stored.seen == UNSET != stored.setting.value
+        ]:
+            self._write_settings(unfollowed_feeds)
+        values = self._read_values()
+        now = self.env.now() if settings or is_source else _UNKNOWN_TIME
+        unset_values = {key: UNSET for key, stored in settings.items() if _can_unset(stored.setting)}
+        for key, value in (unset_values | values).items():
+            previous = settings.get(key)
+            if value == (UNSET if previous is None else previous.seen):
                 continue
-            if last is not None and value == last.setting.value:
-                keep_setting(db, last._replace(seen=value))
+            if previous is not None and value == previous.setting.value:
+                keep_setting(db, previous._replace(seen=value))
                 continue
             time = trust_since(value) if key.startswith(f"{TRUST}/") else now
-            topics |= self._sign(key, value, time, seen=value, after=None if last is None else last.setting)
+            topics |= self._sign_setting(
+                key, value, time, seen=value, after=None if previous is None else previous.setting
+            )
         return topics
 
-    def take(self, records: Sequence[Record]) -> set[str]:
+    def apply_records(self, records: Sequence[Record]) -> set[str]:
         """Take the verified records of another device, and return the topics that have changed."""
         db, topics = self.db, set()
-        for record in sorted(records, key=lambda one: one.kind != "device"):
+        for record in sorted(records, key=lambda record: record.kind != "device"):
             if record.is_standing and ingest(db, record, now=self.env.now()).status is Status.ADDED:
                 topics.add(record.kind)
         topics |= self.sign_changes()
-        new = self._newer(records)
-        written = self._write(new)
-        values = self._values()
-        for one in new:
+        new_settings = self._find_newer_settings(records)
+        written_keys = self._write_settings(new_settings)
+        values = self._read_values()
+        for setting in new_settings:
             # A name that had to change because it was taken here counts as a change, and goes back.
-            is_exact = _can_unset(one) and one.key in written
-            seen = one.value if is_exact else values.get(one.key, UNSET)
-            keep_setting(db, HeldSetting(one, seen, self.env.now()))
-        return topics | {one.topic for one in new}
+            is_exact = _can_unset(setting) and setting.key in written_keys
+            seen = setting.value if is_exact else values.get(setting.key, UNSET)
+            keep_setting(db, HeldSetting(setting, seen, self.env.now()))
+        return topics | {setting.topic for setting in new_settings}
 
     def blocks(self) -> list[bytes]:
         """Collect the settings, the records that say whose they are, and the removals of devices.
@@ -95,23 +99,27 @@ class OwnState:
         A device that had a new key before a removal would give it on to the thief.
         """
         db, me = self.db, self.env.keys.author
-        own = db.execute(
+        own_rows = db.execute(
             "SELECT block FROM record WHERE kind = 'device' AND author = ?1 UNION ALL"
             " SELECT block FROM device_retraction AS said JOIN record ON record.rowid = said.record"
             " WHERE said.author = ?1",
             (me,),
         )
-        others = removal_notices(db, (circle_people(db) | opinions(db).keys()) - {me})
-        return [*(block for (block,) in own), *others, *setting_blocks(db)]
+        notices = removal_notices(db, (circle_people(db) | opinions(db).keys()) - {me})
+        return [*(block for (block,) in own_rows), *notices, *setting_blocks(db)]
 
     def config_changes(self) -> dict[str, str | None]:
         """Find the settings that have another value elsewhere; None is the default."""
-        held = held_settings(self.db)
-        found = {name: one.setting.value for name in self.config if (one := held.get(f"{CONFIG}/{name}"))}
-        texts = {name: value.decode(errors="replace") or None for name, value in found.items()}
+        local_settings = held_settings(self.db)
+        values = {
+            name: stored.setting.value
+            for name in self.config
+            if (stored := local_settings.get(f"{CONFIG}/{name}"))
+        }
+        texts = {name: value.decode(errors="replace") or None for name, value in values.items()}
         return {name: text for name, text in texts.items() if text != self.config[name]}
 
-    def _sign(
+    def _sign_setting(
         self, key: str, value: bytes, time: int, *, seen: bytes, after: OwnSetting | None = None
     ) -> set[str]:
         keys = self.env.keys
@@ -127,52 +135,58 @@ class OwnState:
             erasure_needed(self.db)
         return {setting.topic}
 
-    def _replace_void(self) -> set[str]:
+    def _replace_void_settings(self) -> set[str]:
         """Sign what is left of the settings that a removal has made void."""
-        void = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
-        values, topics = self._values() if void else {}, set()
-        for setting, _, received in void:
+        void_settings = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
+        values, topics = self._read_values() if void_settings else {}, set()
+        for setting, _, received in void_settings:
             value = seen = values.get(setting.key, UNSET)
             if setting.topic == CONFIG and received is not None:
                 value = _SAFE_CONFIG.get(setting.name, UNSET)
-            topics |= self._sign(setting.key, value, min(setting.record.time, self.env.now()), seen=seen)
+            topics |= self._sign_setting(
+                setting.key, value, min(setting.record.time, self.env.now()), seen=seen
+            )
         return topics
 
-    def _values(self) -> dict[str, bytes]:
+    def _read_values(self) -> dict[str, bytes]:
         values = {f"{CONFIG}/{name}": (text or "").encode() for name, text in self.config.items()}
-        for title, topic in TOPICS.items():
-            values |= {f"{title}/{name}": value for name, value in topic.read(self.db, self.env.keys).items()}
+        for topic_name, topic in TOPICS.items():
+            values |= {
+                f"{topic_name}/{name}": value for name, value in topic.read(self.db, self.env.keys).items()
+            }
         return values
 
-    def _newer(self, records: Iterable[Record]) -> list[OwnSetting]:
+    def _find_newer_settings(self, records: Iterable[Record]) -> list[OwnSetting]:
         me = self.env.keys.author
-        last = {key: one.setting for key, one in held_settings(self.db).items()}
-        new, devices = {}, devices_of(self.db, me)
+        latest = {key: stored.setting for key, stored in held_settings(self.db).items()}
+        newer, devices = {}, devices_of(self.db, me)
         for record in records:
-            one = own_setting(record, me)
+            setting = own_setting(record, me)
             is_valid = record.by in devices or is_listed(self.db, record)
-            if one is not None and is_valid and one.follows(last.get(one.key)):
-                new[one.key] = last[one.key] = one
-        return list(new.values())
+            if setting is not None and is_valid and setting.follows(latest.get(setting.key)):
+                newer[setting.key] = latest[setting.key] = setting
+        return list(newer.values())
 
-    def _write(self, settings: Sequence[OwnSetting]) -> set[str]:
+    def _write_settings(self, settings: Sequence[OwnSetting]) -> set[str]:
         """Write settings into the tables, and return the keys of those that could be read."""
-        values, written = self._values(), set()
-        for title, topic in TOPICS.items():
+        values, written_keys = self._read_values(), set()
+        for topic_name, topic in TOPICS.items():
             changed = [
-                one for one in settings if one.topic == title and one.value != values.get(one.key, UNSET)
+                setting
+                for setting in settings
+                if setting.topic == topic_name and setting.value != values.get(setting.key, UNSET)
             ]
             # Names are set free first: two people may have swapped theirs.
-            for one in changed:
-                if topic.can_unset and not topic.in_place and one.key in values:
-                    topic.write(self.db, self.env.keys, one.name, UNSET)
-            for one in changed:
+            for setting in changed:
+                if topic.can_unset and not topic.in_place and setting.key in values:
+                    topic.write(self.db, self.env.keys, setting.name, UNSET)
+            for setting in changed:
                 try:
-                    topic.write(self.db, self.env.keys, one.name, one.value)
-                    written.add(one.key)
+                    topic.write(self.db, self.env.keys, setting.name, setting.value)
+                    written_keys.add(setting.key)
                 except (ValueError, DomainError) as error:
-                    log.event("devices.bad_setting", LogLevel.WARNING, topic=title, error=str(error))
-        return written
+                    log.event("devices.bad_setting", LogLevel.WARNING, topic=topic_name, error=str(error))
+        return written_keys
 
 
 def _can_unset(setting: OwnSetting) -> bool:

@@ -45,10 +45,10 @@ from pknd.storage.store.sources.shared_feeds import (
     follow_feed,
 )
 
-_LATEST = 2**48
-_TEXT_BYTES = limits.RECORD_BYTES
+_MAX_TIME_MS = 2**48
+_MAX_TEXT_BYTES = limits.RECORD_BYTES
 _SUFFIX_CHARS = 4
-_FIRST_LOOK_MS = 600_000
+_FIRST_FEED_CHECK_MS = 600_000
 """The device that added a feed has this long to bring its entries."""
 _MIN_FEED_INTERVAL_MS = 300_000
 
@@ -67,11 +67,11 @@ class Topic:
     in_place: bool = False
 
 
-def _fields(value: bytes) -> Fields:
+def _decode_fields(value: bytes) -> Fields:
     return Fields(decode(value, most_bytes=limits.RECORD_BYTES))
 
 
-def _key(name: str) -> bytes:
+def _parse_key(name: str) -> bytes:
     key = bytes.fromhex(name)
     if len(key) != KEY_BYTES or key.hex() != name:
         raise ValueError("not a key")
@@ -85,35 +85,39 @@ def _read_trust(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 def trust_since(value: bytes) -> int:
     """Return the time at which the user formed an opinion."""
-    return _fields(value).integer("since", 0, _LATEST)
+    return _decode_fields(value).integer("since", 0, _MAX_TIME_MS)
 
 
 def _write_trust(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    said = _fields(value).text("trust", _TEXT_BYTES)
-    trust = said if said in (TRUSTED, BLOCKED) else NEITHER
-    take_opinion(db, keys.author, AuthorId(_key(name)), trust, trust_since(value))
+    raw_trust = _decode_fields(value).text("trust", _MAX_TEXT_BYTES)
+    trust = raw_trust if raw_trust in (TRUSTED, BLOCKED) else NEITHER
+    take_opinion(db, keys.author, AuthorId(_parse_key(name)), trust, trust_since(value))
 
 
 def _read_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {author.hex(): one.petname.encode() for author, one in opinions(db).items() if one.petname}
+    return {
+        author.hex(): opinion.petname.encode() for author, opinion in opinions(db).items() if opinion.petname
+    }
 
 
 def _write_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    person, petname = AuthorId(_key(name)), checked_petname(value.decode() or None)
-    names = {person: petname}
+    person, petname = AuthorId(_parse_key(name)), checked_petname(value.decode() or None)
+    petnames = {person: petname}
     if petname is not None and (holder := holder_of_petname(db, petname)) not in (None, person):
         # If one of them kept the name, `--to NAME` would reach the wrong person on one of the machines.
-        names = {one: f"{petname} {did_key(one)[-_SUFFIX_CHARS:]}" for one in (person, holder) if one}
-    for author, given in names.items():
-        db.execute("UPDATE OR IGNORE person SET petname = ? WHERE author = ?", (given, author))
+        petnames = {
+            author: f"{petname} {did_key(author)[-_SUFFIX_CHARS:]}" for author in (person, holder) if author
+        }
+    for author, new_petname in petnames.items():
+        db.execute("UPDATE OR IGNORE person SET petname = ? WHERE author = ?", (new_petname, author))
 
 
-def _read_chosen(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_chosen_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {author.hex(): petname.encode() for author, petname in chosen_petnames(db).items()}
 
 
-def _write_chosen(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    choose_petname(db, AuthorId(_key(name)), value.decode())
+def _write_chosen_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    choose_petname(db, AuthorId(_parse_key(name)), value.decode())
 
 
 def _read_epochs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -125,40 +129,42 @@ def _read_epochs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
         (keys.author,),
     )
     return {
-        tag.hex(): encode({"key": secret, "owner": owner, "circle": circle, "made": made})
-        for tag, secret, owner, circle, made in rows
+        tag.hex(): encode({"key": secret, "owner": owner, "circle": circle, "made": created})
+        for tag, secret, owner, circle, created in rows
     }
 
 
 def _write_epoch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    f = _fields(value)
+    fields = _decode_fields(value)
     epoch = KnownEpoch(
-        f.bytes("key", KEY_BYTES), f.text("circle", _TEXT_BYTES), f.integer("made", 0, _LATEST)
+        fields.bytes("key", KEY_BYTES),
+        fields.text("circle", _MAX_TEXT_BYTES),
+        fields.integer("made", 0, _MAX_TIME_MS),
     )
-    take_epoch(db, AuthorId(f.bytes("owner", KEY_BYTES)), epoch)
+    take_epoch(db, AuthorId(fields.bytes("owner", KEY_BYTES)), epoch)
 
 
-def _read_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_circle_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {circle: b"in" if is_in else b"out" for circle, is_in in choices_of_circles(db).items()}
 
 
-def _write_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_circle_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     choose_circle(db, name, is_in=value == b"in")
 
 
-def _read_searches(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_team_search_flags(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {team: b"on" if is_on else b"off" for team, is_on in ASKS_TEAM.members(db).items()}
 
 
-def _write_searches(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_team_search_flag(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     ASKS_TEAM.of(name).put(db, value == b"on")
 
 
-def _read_pairs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_teams_of_two(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return dict.fromkeys(TEAM_OF_TWO.members(db), b"1")
 
 
-def _write_pair(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_team_of_two(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     TEAM_OF_TWO.of(name).put(db, True)
 
 
@@ -174,44 +180,44 @@ def _write_skipped(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) 
         setting.put(db, True)
 
 
-def _read_leads(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_leads_default(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {"default": b"on"} if LEADS_BY_DEFAULT.exists(db) else {}
 
 
-def _write_leads(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_leads_default(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     if (name, value) != ("default", b"on"):
         raise ValueError("not a default for leads")
     LEADS_BY_DEFAULT.put(db, b"")
 
 
-def _read_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_chosen_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return chosen_roots(db)
 
 
-def _write_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_chosen_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     choose_root(db, name, value)
 
 
-def _read_forgotten(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_forgotten_changes(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {change.hex(): circle.encode() for change, circle in forgotten_changes(db).items()}
 
 
-def _write_forgotten(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_forgotten_change(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     forget_changes(db, value.decode(), [Cid(bytes.fromhex(name))])
 
 
-def _read_names(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_device_names(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {device.hex(): name.encode() for device, name in device_names(db).items()}
 
 
-def _write_name(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_device_name(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     if not is_device_name(value.decode()):
         raise ValueError("not the name of a device")
-    name_device(db, DeviceId(_key(name)), value.decode())
+    name_device(db, DeviceId(_parse_key(name)), value.decode())
 
 
 def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    friends = {keys.author, *(author for author, one in opinions(db).items() if one.trust == TRUSTED)}
+    friends = {keys.author, *(author for author, opinion in opinions(db).items() if opinion.trust == TRUSTED)}
     return {
         row.device.hex(): encode({"author": row.author, "address": row.addresses[0]})
         for row in peers(db)
@@ -220,14 +226,14 @@ def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def _write_address(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    f, device = _fields(value), DeviceId(_key(name))
-    address = f.text("address", limits.NAME_BYTES)
+    fields, device = _decode_fields(value), DeviceId(_parse_key(name))
+    address = fields.text("address", limits.NAME_BYTES)
     parse_address(address)
     if device != keys.device:
-        add_address(db, device, AuthorId(f.bytes("author", KEY_BYTES)), address, Found.INTRODUCED)
+        add_address(db, device, AuthorId(fields.bytes("author", KEY_BYTES)), address, Found.INTRODUCED)
 
 
-def _watch_value(watch: SavedWatch) -> bytes:
+def _encode_watch(watch: SavedWatch) -> bytes:
     fields: dict[str, Value | None] = {
         "name": watch.name,
         "query": watch.query,
@@ -246,66 +252,71 @@ def _watch_value(watch: SavedWatch) -> bytes:
     return encode({name: value for name, value in fields.items() if value is not None})
 
 
-def _watch_name(watch: SavedWatch) -> str:
+def _watch_digest(watch: SavedWatch) -> str:
     """Name a question by a digest, since the name outlives the question."""
-    return blake2b(_watch_value(watch), digest_size=16).hexdigest()
+    return blake2b(_encode_watch(watch), digest_size=16).hexdigest()
 
 
 def _read_watches(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {_watch_name(watch): _watch_value(watch) for watch in saved_watches(db)}
+    return {_watch_digest(watch): _encode_watch(watch) for watch in saved_watches(db)}
 
 
 def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     if value == UNSET:
         for watch in saved_watches(db):
-            if _watch_name(watch) == name:
+            if _watch_digest(watch) == name:
                 remove_watch(db, watch.name)
         return
-    f = _fields(value)
-    author, tags = f.optional_bytes("author", KEY_BYTES, KEY_BYTES), f.take("tags")
+    fields = _decode_fields(value)
+    author, tags = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES), fields.take("tags")
     watch = SavedWatch(
-        f.text("name", _TEXT_BYTES),
-        f.text("query", _TEXT_BYTES, least=0),
-        tuple(checked_text(tag, "tags", _TEXT_BYTES, 0) for tag in checked_list(tags, "tags", 0, len(value))),
+        fields.text("name", _MAX_TEXT_BYTES),
+        fields.text("query", _MAX_TEXT_BYTES, least=0),
+        tuple(
+            checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in checked_list(tags, "tags", 0, len(value))
+        ),
         None if author is None else AuthorId(author),
-        f.optional_text("kind", _TEXT_BYTES),
-        f.optional_integer("since", -_LATEST, _LATEST),
-        f.integer("made", 0, _LATEST),
-        audience=f.optional_text("audience", _TEXT_BYTES),
-        folder=f.optional_text("folder", _TEXT_BYTES),
-        dated_from=f.optional_text("from", _TEXT_BYTES),
-        dated_until=f.optional_text("until", _TEXT_BYTES),
-        sections=f.take("sections") is True,
-        only_texts=f.take("only_texts") is True,
+        fields.optional_text("kind", _MAX_TEXT_BYTES),
+        fields.optional_integer("since", -_MAX_TIME_MS, _MAX_TIME_MS),
+        fields.integer("made", 0, _MAX_TIME_MS),
+        audience=fields.optional_text("audience", _MAX_TEXT_BYTES),
+        folder=fields.optional_text("folder", _MAX_TEXT_BYTES),
+        dated_from=fields.optional_text("from", _MAX_TEXT_BYTES),
+        dated_until=fields.optional_text("until", _MAX_TEXT_BYTES),
+        sections=fields.take("sections") is True,
+        only_texts=fields.take("only_texts") is True,
     )
-    if _watch_name(watch) != name:
+    if _watch_digest(watch) != name:
         raise ValueError("a question with unknown fields")
-    _save_beside(db, watch)
+    _save_with_unique_name(db, watch)
 
 
-def _save_beside(db: sqlite3.Connection, watch: SavedWatch) -> None:
+def _save_with_unique_name(db: sqlite3.Connection, watch: SavedWatch) -> None:
     """Save a question. Of two different ones with one name, the later one gets a number."""
-    held = find_watch(db, watch.name)
-    if held is None:
+    existing = find_watch(db, watch.name)
+    if existing is None:
         save_watch(db, watch)
         return
-    first, later = sorted((held, watch), key=lambda one: (one.made, _watch_name(one)))
-    if _watch_value(replace(later, name=first.name, made=first.made)) == _watch_value(first):
+    earlier, later = sorted(
+        (existing, watch), key=lambda candidate: (candidate.made, _watch_digest(candidate))
+    )
+    if _encode_watch(replace(later, name=earlier.name, made=earlier.made)) == _encode_watch(earlier):
         db.execute(
-            "UPDATE watch SET name = ?, made = ? WHERE number = ?", (first.name, first.made, held.number)
+            "UPDATE watch SET name = ?, made = ? WHERE number = ?",
+            (earlier.name, earlier.made, existing.number),
         )
         return
-    free = next(name for n in count(2) if find_watch(db, name := f"{later.name}-{n}") is None)
-    if later is held:
-        db.execute("UPDATE watch SET name = ? WHERE number = ?", (free, held.number))
-    save_watch(db, watch if later is held else replace(watch, name=free))
+    free_name = next(name for n in count(2) if find_watch(db, name := f"{later.name}-{n}") is None)
+    if later is existing:
+        db.execute("UPDATE watch SET name = ? WHERE number = ?", (free_name, existing.number))
+    save_watch(db, watch if later is existing else replace(watch, name=free_name))
 
 
-def _read_watched(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {one.target.key: packed(replace(one, is_local=False)) for one in watched_rows(db)}
+def _read_watched_targets(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {row.target.key: packed(replace(row, is_local=False)) for row in watched_rows(db)}
 
 
-def _write_watched(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_watched_target(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     if value == UNSET:
         remove_watched(db, name)
         return
@@ -333,49 +344,49 @@ def _read_feeds(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     rows = db.execute("SELECT number, first_url FROM feed").fetchall()
-    held = next((feed_numbered(db, number) for number, url in rows if digest_of(url).hex() == name), None)
+    existing = next((feed_numbered(db, number) for number, url in rows if digest_of(url).hex() == name), None)
     if value == UNSET:
-        if held is not None:
-            remove_feed(db, held.number)
+        if existing is not None:
+            remove_feed(db, existing.number)
         return
-    f = _fields(value)
-    first, url, added = (
-        f.text("first", _TEXT_BYTES),
-        f.text("url", _TEXT_BYTES),
-        f.integer("added", 0, _LATEST),
+    fields = _decode_fields(value)
+    first_url, url, added = (
+        fields.text("first", _MAX_TEXT_BYTES),
+        fields.text("url", _MAX_TEXT_BYTES),
+        fields.integer("added", 0, _MAX_TIME_MS),
     )
-    if digest_of(first).hex() != name:
+    if digest_of(first_url).hex() != name:
         raise ValueError("a feed under another name")
     web_address(url)
-    held, tags = held or feed_at(db, url), checked_list(f.take("tags"), "tags", 0, len(value))
+    existing, tags = existing or feed_at(db, url), checked_list(fields.take("tags"), "tags", 0, len(value))
     feed = replace(
-        held or StoredFeed(0, url, due=added + _FIRST_LOOK_MS),
-        first_url=min(first, held.first_url) if held else first,
+        existing or StoredFeed(0, url, due=added + _FIRST_FEED_CHECK_MS),
+        first_url=min(first_url, existing.first_url) if existing else first_url,
         url=url,
-        title=f.text("title", _TEXT_BYTES, least=0),
-        tags=tuple(checked_text(tag, "tags", _TEXT_BYTES, 0) for tag in tags),
-        every=f.optional_integer("every", _MIN_FEED_INTERVAL_MS, _LATEST),
+        title=fields.text("title", _MAX_TEXT_BYTES, least=0),
+        tags=tuple(checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in tags),
+        every=fields.optional_integer("every", _MIN_FEED_INTERVAL_MS, _MAX_TIME_MS),
         added=added,
     )
-    (put_feed if held else follow_feed)(db, feed)
+    (put_feed if existing else follow_feed)(db, feed)
 
 
 TOPICS: Mapping[str, Topic] = {
     TRUST: Topic(_read_trust, _write_trust),
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
-    "chosen": Topic(_read_chosen, _write_chosen),
-    "circle": Topic(_read_choices, _write_choice),
-    "searches": Topic(_read_searches, _write_searches),
-    "pair": Topic(_read_pairs, _write_pair),
+    "chosen": Topic(_read_chosen_petnames, _write_chosen_petname),
+    "circle": Topic(_read_circle_choices, _write_circle_choice),
+    "searches": Topic(_read_team_search_flags, _write_team_search_flag),
+    "pair": Topic(_read_teams_of_two, _write_team_of_two),
     "skipped": Topic(_read_skipped, _write_skipped, can_unset=True),
-    "leads": Topic(_read_leads, _write_leads),
-    "continued": Topic(_read_roots, _write_root, can_unset=True),
-    "forgotten": Topic(_read_forgotten, _write_forgotten),
+    "leads": Topic(_read_leads_default, _write_leads_default),
+    "continued": Topic(_read_chosen_roots, _write_chosen_root, can_unset=True),
+    "forgotten": Topic(_read_forgotten_changes, _write_forgotten_change),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),
-    "watched": Topic(_read_watched, _write_watched, can_unset=True),
+    "watched": Topic(_read_watched_targets, _write_watched_target, can_unset=True),
     "feed": Topic(_read_feeds, _write_feed, can_unset=True, in_place=True),
-    "device": Topic(_read_names, _write_name),
+    "device": Topic(_read_device_names, _write_device_name),
     ADDRESS: Topic(_read_addresses, _write_address),
 }
 """In the order of writing: a petname needs its person. The topic `config` is in a file, not in tables."""

@@ -15,8 +15,8 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.network.invitations.circles import is_offered, was_member
-from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, Attempt, Joining
+from pknd.network.invitations.circles import is_introduction_link, was_member
+from pknd.network.invitations.joining import CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE, JoinAttempt, Joiner
 from pknd.network.peers.service import join_address
 from pknd.social.circles.consent import following_question
 from pknd.social.circles.continuations import follow
@@ -37,13 +37,13 @@ from pknd.storage.store.social.teams import known_circle
 
 MAX_PENDING_JOINS = 32
 """Invitations that are tried or ended. Each is dialled again and again."""
-FIRST_ROUND_SECONDS = 15.0
+FIRST_TRY_WAIT_SECONDS = 15.0
 """The user waits for the first try for so long."""
-_KNOCKING_SECONDS = 3.0
+_MAILBOX_WAIT_SECONDS = 3.0
 """The same with a mailbox, whose team is seldom reachable."""
-CROWD_SECONDS = 40.0
+BUSY_INVITER_WAIT_SECONDS = 40.0
 """And so much longer for an inviter who is there, and busy with other guests."""
-_FLAWS = {
+_FLAW_MESSAGES = {
     Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
     Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
     Flaw.TYPO: ("the invitation has a typing error", "copy it again"),
@@ -51,35 +51,39 @@ _FLAWS = {
 }
 
 
-class Joins:
+class JoinService:
     """Invitations of others that the user accepts."""
 
-    def __init__(self, env: Environment, people: People, joining: Joining) -> None:
+    def __init__(self, env: Environment, people: People, joiner: Joiner) -> None:
         self._env = env
         self._people = people
-        self._joining = joining
+        self._joiner = joiner
 
     async def join(
-        self, request: shapes.JoinRequest, *, knocks: bool = False, is_offer: bool = False
+        self, request: shapes.JoinRequest, *, via_mailbox: bool = False, is_offer: bool = False
     ) -> shapes.Joining:
         """Accept an invitation, and wait until the inviter was tried once. The daemon goes on trying.
 
-        A guest who `knocks` at a mailbox does not need the addresses of the link.
+        A guest who `via_mailbox` at a mailbox does not need the addresses of the link.
         The link of an introduction `is_offer`, also if the user has copied it from its note.
 
         Raises:
             DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
         """
-        content = self.check(request.invitation)
-        petname, now = self._petname(request.petname, content), self._env.now()
+        content = self.check_invitation(request.invitation)
+        petname, now = self._check_petname(request.petname, content), self._env.now()
         text = write_invitation(content)
         is_offer = content.kind is Kind.CIRCLE and (
-            is_offer or await self._env.store.read(lambda db: is_offered(db, self._env, content))
+            is_offer or await self._env.store.read(lambda db: is_introduction_link(db, self._env, content))
         )
 
         def work(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=False, before=now - REMEMBERED_MS)
-            waiting = [one.text for one in saved_invitations(db, own=False) if one.joined is None]
+            waiting = [
+                invitation.text
+                for invitation in saved_invitations(db, own=False)
+                if invitation.joined is None
+            ]
             if text not in waiting and len(waiting) >= MAX_PENDING_JOINS:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
@@ -92,51 +96,65 @@ class Joins:
 
         saved = await self._env.store.write(work)
         await self._env.store.pause.allow(f"invitation {saved.number}")
-        attempt = self._joining.begin(saved)
+        attempt = self._joiner.start_attempt(saved)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_KNOCKING_SECONDS if knocks else FIRST_ROUND_SECONDS):
-                await attempt.round_over.wait()
+            async with asyncio.timeout(_MAILBOX_WAIT_SECONDS if via_mailbox else FIRST_TRY_WAIT_SECONDS):
+                await attempt.try_finished.wait()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(CROWD_SECONDS):
-                is_asking = attempt.trying and attempt.saved.proved
+            async with asyncio.timeout(BUSY_INVITER_WAIT_SECONDS):
+                is_asking = attempt.is_trying and attempt.saved.proved
                 is_crowded = is_asking or _has_problem(attempt, NoticeCode.CROWDED)
                 while is_crowded and not attempt.is_over:
-                    attempt.round_over.clear()
-                    await attempt.round_over.wait()
+                    attempt.try_finished.clear()
+                    await attempt.try_finished.wait()
                     # A try that times out in the crowd looks like one to a machine that is off.
                     is_crowded = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
-        is_foreign = all(NoticeCode.ANOTHER_PERSON.marks(one.problem) for one in attempt.problems)
-        if content.kind is Kind.CIRCLE and attempt.problems and is_foreign and not (attempt.admins or knocks):
-            await self._joining.give_up(attempt.saved.number)
+        is_other_person = all(
+            NoticeCode.ANOTHER_PERSON.marks(unreached.problem) for unreached in attempt.problems
+        )
+        if (
+            content.kind is Kind.CIRCLE
+            and attempt.problems
+            and is_other_person
+            and not (attempt.admin_addresses or via_mailbox)
+        ):
+            await self._joiner.give_up(attempt.saved.number)
             raise DomainError(
                 ErrorCode.CONFLICT,
                 "the pkn of another person answers at the address of this link",
                 "use it on the inviter's network, or ask for a new one",
             )
         if attempt.rival is not None:
-            await self._follow(attempt, attempt.rival, yes=request.yes)
-        shape = await self._shape(attempt.saved, attempt)
+            await self._follow_continuation(attempt, attempt.rival, yes=request.yes)
+        status = await self._describe_join(attempt.saved, attempt)
         if attempt.is_over:
             # The user gets to know it now. What happens later is news.
-            await self._joining.give_up(attempt.saved.number)
-        if attempt.ended is not None:
+            await self._joiner.give_up(attempt.saved.number)
+        if attempt.end_reason is not None:
             if await self._env.store.read(lambda db: was_member(db, self._env.keys.author, content)):
                 hint = "you were a member before, so ask an admin to add you"
-                raise DomainError(ErrorCode.CONFLICT, attempt.ended, hint)
-            raise _unusable(attempt.ended)
-        return shape
+                raise DomainError(ErrorCode.CONFLICT, attempt.end_reason, hint)
+            raise _unusable_error(attempt.end_reason)
+        return status
 
-    async def renewed(self, shown: shapes.Joining) -> shapes.Joining:
+    async def refresh_status(self, previous: shapes.Joining) -> shapes.Joining:
         """Show the present state of an invitation that was being tried."""
-        attempt = self._joining.attempts.get(shown.number)
-        return shown if attempt is None else await self._shape(attempt.saved, attempt)
+        attempt = self._joiner.attempts.get(previous.number)
+        return previous if attempt is None else await self._describe_join(attempt.saved, attempt)
 
-    async def joins(self) -> shapes.Joins:
+    async def list_joins(self) -> shapes.Joins:
         """List the invitations that are still tried, and those that ended in vain."""
         saved = await self._env.store.read(lambda db: saved_invitations(db, own=False))
-        attempts = self._joining.attempts
-        waiting = [one for one in saved if one.joined is None]
-        return shapes.Joins(tuple([await self._shape(one, attempts.get(one.number)) for one in waiting]))
+        attempts = self._joiner.attempts
+        waiting = [invitation for invitation in saved if invitation.joined is None]
+        return shapes.Joins(
+            tuple(
+                [
+                    await self._describe_join(invitation, attempts.get(invitation.number))
+                    for invitation in waiting
+                ]
+            )
+        )
 
     async def give_up(self, number: int) -> shapes.Joining:
         """Try an invitation no more.
@@ -151,22 +169,22 @@ class Joins:
                 f"no invitation {number} is waiting",
                 NextStep(Step.LIST_JOINS),
             )
-        shape = await self._shape(saved, self._joining.attempts.get(number))
-        await self._joining.give_up(number)
-        return shape
+        status = await self._describe_join(saved, self._joiner.attempts.get(number))
+        await self._joiner.give_up(number)
+        return status
 
-    async def _follow(self, attempt: Attempt, rival: AnyCircle, *, yes: bool) -> None:
+    async def _follow_continuation(self, attempt: JoinAttempt, rival: AnyCircle, *, yes: bool) -> None:
         """Follow the continuation that a link led to, or raise the question."""
         store = self._env.store
         if not yes:
-            await self._joining.give_up(attempt.saved.number)
-            held = await store.read(lambda db: known_circle(db, rival.id))
-            raise following_question(self._people.view, held, rival, by_link=True)
+            await self._joiner.give_up(attempt.saved.number)
+            current_circle = await store.read(lambda db: known_circle(db, rival.id))
+            raise following_question(self._people.view, current_circle, rival, by_link=True)
         await store.write(lambda db: follow(db, rival.id, rival.root))
         await self._people.circles_changed(())
-        attempt.ended, attempt.circle, attempt.inviter = None, rival.id, rival.owner
+        attempt.end_reason, attempt.circle, attempt.inviter = None, rival.id, rival.owner
 
-    def check(self, text: str) -> Invitation:
+    def check_invitation(self, text: str) -> Invitation:
         """Read an invitation, and refuse one that cannot work. This dials nobody."""
         content = checked_invitation(text)
         if content.kind is Kind.DEVICE:
@@ -187,20 +205,20 @@ class Joins:
                     f"this invitation is from {view.name(author)[0]}, whom you have blocked",
                     NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}),
                 )
-        if content.expires + CLOCKS_DIFFER_MS < self._env.now():
-            raise _unusable(EXPIRED)
+        if content.expires + CLOCK_TOLERANCE_MS < self._env.now():
+            raise _unusable_error(EXPIRED_MESSAGE)
         return content
 
-    def _petname(self, given: str | None, content: Invitation) -> str | None:
+    def _check_petname(self, requested: str | None, content: Invitation) -> str | None:
         """Check the petname now, since there may be nobody to ask later."""
-        petname, view = checked_petname(given), self._people.view
+        petname, view = checked_petname(requested), self._people.view
         if petname is not None and content.kind is Kind.CIRCLE:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "this link is for a team, not a person", "leave out the name"
             )
         for author, opinion in view.opinions.items():
-            taken = petname is not None and opinion.petname == petname and opinion.trust != Trust.NONE
-            if taken and not content.is_by(author):
+            is_in_use = petname is not None and opinion.petname == petname and opinion.trust != Trust.NONE
+            if is_in_use and not content.is_by(author):
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     f"the petname {petname!r} already belongs to somebody else",
@@ -208,13 +226,13 @@ class Joins:
                 )
         return petname
 
-    async def _shape(self, saved: SavedInvitation, attempt: Attempt | None) -> shapes.Joining:
+    async def _describe_join(self, saved: SavedInvitation, attempt: JoinAttempt | None) -> shapes.Joining:
         content, inviter = saved.content, None if attempt is None else attempt.inviter
-        ended = saved.ended if attempt is None else attempt.ended
+        ended = saved.ended if attempt is None else attempt.end_reason
         state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
         view = self._people.view
         circle = None if attempt is None else view.circles.get(attempt.circle or "")
-        knocks = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
+        mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
         return shapes.Joining(
             number=saved.number,
             kind=content.kind.name.lower(),
@@ -226,8 +244,8 @@ class Joins:
             petname=saved.petname,
             ended=ended,
             mailbox=content.mailbox,
-            late=saved.text in knocks and content.expires <= self._env.now(),
-            knocking=saved.text in knocks and inviter is None and ended is None,
+            late=saved.text in mailbox_invitations and content.expires <= self._env.now(),
+            knocking=saved.text in mailbox_invitations and inviter is None and ended is None,
             person=None
             if inviter is None or content.kind is Kind.CIRCLE
             else await self._people.person(did_key(inviter)),
@@ -242,13 +260,13 @@ def checked_invitation(text: str) -> Invitation:
     try:
         return read_invitation(text)
     except BadInvitation as error:
-        raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[error.flaw]) from None
+        raise DomainError(ErrorCode.BAD_INVITATION, *_FLAW_MESSAGES[error.flaw]) from None
 
 
-def _has_problem(attempt: Attempt, *codes: NoticeCode) -> bool:
-    return any(code.marks(one.problem) for one in attempt.problems for code in codes)
+def _has_problem(attempt: JoinAttempt, *codes: NoticeCode) -> bool:
+    return any(code.marks(unreached.problem) for unreached in attempt.problems for code in codes)
 
 
-def _unusable(reason: str) -> DomainError:
+def _unusable_error(reason: str) -> DomainError:
     hint = "ask the inviter to make room" if NoticeCode.TEAM_FULL.marks(reason) else "ask for a new one"
     return DomainError(ErrorCode.CONFLICT, reason, hint)

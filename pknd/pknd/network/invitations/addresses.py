@@ -10,23 +10,23 @@ from collections.abc import Iterable
 from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
 from pknd.base import log
-from pknd.network.peers.mdns import interface_addresses, interface_addresses_6
+from pknd.network.peers.mdns import interface_addresses, interface_ipv6_addresses
 
 _MAX_NAME_CHARS = 34
 """A team's link has room for no longer name."""
-_RESOLVE_SECONDS = 5.0
+_RESOLVE_TIMEOUT_SECONDS = 5.0
 _MAX_IPV4_ADDRESSES = 3
 _MAX_IPV6_ADDRESSES = 2
-_OFTEN_VIRTUAL = ipaddress.ip_network("172.16.0.0/12")
+_LIKELY_VIRTUAL_NETWORK = ipaddress.ip_network("172.16.0.0/12")
 """Containers and virtual machines use these addresses, homes seldom."""
 
 
 def own_addresses(listen_host: str | None, port: int) -> tuple[Address, ...]:
     """List the addresses at which others may reach this machine now."""
-    everywhere = listen_host is None or ipaddress.ip_address(listen_host).is_unspecified
-    if listen_host is not None and not everywhere:
+    on_all_interfaces = listen_host is None or ipaddress.ip_address(listen_host).is_unspecified
+    if listen_host is not None and not on_all_interfaces:
         return (Address(listen_host, port),)
-    return reachable_addresses([*interface_addresses(), *interface_addresses_6()], port)
+    return reachable_addresses([*interface_addresses(), *interface_ipv6_addresses()], port)
 
 
 def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
@@ -35,11 +35,11 @@ def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     Loopback addresses count only if there are no others, and IPv6 addresses of a local network only without
     IPv4.
     """
-    found = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
-    others = [ip for ip in found if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
-    usable = others or found
+    ips = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
+    external = [ip for ip in ips if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
+    usable = external or ips
     ipv4 = [ip for ip in usable if ip.version == 4]
-    ipv4.sort(key=lambda ip: (ip in _OFTEN_VIRTUAL, ip.is_link_local))
+    ipv4.sort(key=lambda ip: (ip in _LIKELY_VIRTUAL_NETWORK, ip.is_link_local))
     ipv6 = [ip for ip in usable if ip.version == 6 and (ip.is_global or not ipv4)]
     return tuple(Address(str(ip), port) for ip in (*ipv4[:_MAX_IPV4_ADDRESSES], *ipv6[:_MAX_IPV6_ADDRESSES]))
 
@@ -62,12 +62,12 @@ async def shorten_addresses(addresses: Iterable[Address]) -> list[Address]:
 
 async def _resolve_public(name: str) -> list[str]:
     try:
-        async with asyncio.timeout(_RESOLVE_SECONDS):
-            found = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)
+        async with asyncio.timeout(_RESOLVE_TIMEOUT_SECONDS):
+            results = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)
     except OSError as error:
         log.event("invitation.name_unresolved", host=name, error=str(error) or "no answer")
         return []
-    return sorted(filter(is_public, (str(to[0]) for *_, to in found)), key=is_ipv6)
+    return sorted(filter(is_public, (str(socket_address[0]) for *_, socket_address in results)), key=is_ipv6)
 
 
 def is_local(addresses: Iterable[Address]) -> bool:

@@ -18,34 +18,34 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
-from pknd.network.invitations.circles import CircleAdmission, proved_circle
+from pknd.network.invitations.circles import CircleAdmission, find_proved_circle
 from pknd.network.invitations.leaving import answer_member
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
 
-Spend = Callable[[sqlite3.Connection], None]
+MarkUsed = Callable[[sqlite3.Connection], None]
 """Marks the invitation as used. It belongs into the transaction that admits the guest."""
 
 
 @value_class
 class Guest:
     """Guest who has proved the secret. `name` is claimed by them, `petname` chosen by the inviter; `data` is
-    what their message had for this kind of invitation. `again`: they were admitted before, and the answer may
-    have been lost."""
+    what their message had for this kind of invitation. `is_repeat`: they were admitted before, and the
+    answer may have been lost."""
 
     peer: PeerAuthenticated
     name: str
     petname: str | None
     data: bytes
-    again: bool
-    invitation: int
+    is_repeat: bool
+    invitation_number: int
 
 
 class Admission(Protocol):
     """Admission of guests by one kind of invitation."""
 
-    async def __call__(self, guest: Guest, spend: Spend) -> bytes:
+    async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
         """Admit a guest, and return the data for the reply.
 
         A guest who comes again gets the same reply. If this raises, the guest is asked to come later.
@@ -53,7 +53,7 @@ class Admission(Protocol):
         ...
 
 
-class Unusable(Exception):
+class InvitationUnusable(Exception):
     """Invitation that somebody else used, or the inviter removed, a moment before."""
 
     def __init__(self, state: m.JoinState = m.JoinState.USED) -> None:
@@ -61,7 +61,7 @@ class Unusable(Exception):
         self.state = state
 
 
-class Host:
+class InvitationHost:
     """Answers guests who have an invitation."""
 
     def __init__(self, env: Environment, people: People, admissions: Mapping[Kind, Admission]) -> None:
@@ -69,8 +69,8 @@ class Host:
         self._people = people
         self._admissions = admissions
         self._tasks = Tasks()
-        self._circles = CircleAdmission(env, people)
-        self._turn = asyncio.Lock()
+        self._circle_admission = CircleAdmission(env, people)
+        self._lock = asyncio.Lock()
         """Two requests at once would both count as the first use of an invitation."""
 
     async def answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
@@ -78,29 +78,29 @@ class Host:
 
         A fault here, such as a full disk, is no refusal: the guest comes again.
         """
-        return await asyncio.shield(self._tasks.begin(self._answer(peer, message)))
+        return await asyncio.shield(self._tasks.begin(self._handle_request(peer, message)))
 
-    async def _answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
+    async def _handle_request(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         try:
             if isinstance(message, m.Join):
                 circle = await self._env.store.read(
-                    lambda db: proved_circle(db, self._env.keys.author, peer.transcript, message)
+                    lambda db: find_proved_circle(db, self._env.keys.author, peer.transcript, message)
                 )
                 if circle is not None:
-                    return await self._circles.answer(circle, peer, message)
-            async with self._turn:
+                    return await self._circle_admission.answer(circle, peer, message)
+            async with self._lock:
                 if isinstance(message, m.Seat):
                     return await answer_member(self._env, self._people, self._tasks, peer.author, message)
-                return await self._decide(peer, message)
+                return await self._decide_on_guest(peer, message)
         except DomainError as error:
             log.event("invitation.failed", LogLevel.WARNING, error=error.line())
         except Exception as error:
             log.failure("invitation.fault", error, device=peer.device.hex()[:16])
         return m.Joined(m.JoinState.NOT_NOW)
 
-    async def _decide(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
-        saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message))
-        state = _state(saved, peer.author, self._env.now())
+    async def _decide_on_guest(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
+        saved = await self._env.store.read(lambda db: _find_proved_invitation(db, peer.transcript, message))
+        state = _join_state(saved, peer.author, self._env.now())
         if saved is None or state is not m.JoinState.ADMITTED:
             log.event("invitation.refused", reason=state.name.lower(), device=peer.device.hex()[:16])
             return m.Joined(state)
@@ -109,25 +109,25 @@ class Host:
             log.event("invitation.paused", number=saved.number)
             return m.Joined(m.JoinState.NOT_NOW)
         admit = self._admissions[saved.content.kind]
-        again = saved.person is not None
-        guest = Guest(peer, message.name, saved.petname, message.data, again, saved.number)
+        is_repeat = saved.person is not None
+        guest = Guest(peer, message.name, saved.petname, message.data, is_repeat, saved.number)
         try:
-            data = await admit(guest, self._spend(saved.number, guest))
-        except Unusable as error:
+            data = await admit(guest, self._make_mark_used(saved.number, guest))
+        except InvitationUnusable as error:
             return m.Joined(error.state)
-        if not again:
+        if not is_repeat:
             log.event("invitation.used", number=saved.number, device=peer.device.hex()[:16])
         view = self._people.view
         return m.Joined(m.JoinState.ADMITTED, view.names.get(view.me, ""), data)
 
-    def _spend(self, number: int, guest: Guest) -> Spend:
+    def _make_mark_used(self, number: int, guest: Guest) -> MarkUsed:
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> None:
+        def mark_used(db: sqlite3.Connection) -> None:
             if not note_joined(db, number, guest.peer.author, guest.name, now):
-                raise Unusable
+                raise InvitationUnusable
 
-        return work
+        return mark_used
 
 
 @value_class
@@ -136,15 +136,15 @@ class PersonAdmission:
 
     people: People
 
-    async def __call__(self, guest: Guest, spend: Spend) -> bytes:
+    async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
         # The user may have changed their mind since the first time.
-        if not guest.again:
-            await trust_by_invitation(self.people, guest.peer.author, guest.petname, spend)
+        if not guest.is_repeat:
+            await trust_by_invitation(self.people, guest.peer.author, guest.petname, mark_used)
         return b""
 
 
 async def trust_by_invitation(
-    people: People, author: AuthorId, petname: str | None, in_transaction: Spend
+    people: People, author: AuthorId, petname: str | None, in_transaction: MarkUsed
 ) -> None:
     """Trust a person, under the petname if it is free, and do `in_transaction` in the same transaction."""
     try:
@@ -155,7 +155,9 @@ async def trust_by_invitation(
         await people.trust(did_key(author), petname=None, in_transaction=in_transaction)
 
 
-def _proved(db: sqlite3.Connection, transcript: bytes, message: m.Join) -> SavedInvitation | None:
+def _find_proved_invitation(
+    db: sqlite3.Connection, transcript: bytes, message: m.Join
+) -> SavedInvitation | None:
     """Find the invitation whose secret the guest has proved."""
     for saved in saved_invitations(db, own=True):
         content = saved.content
@@ -166,7 +168,7 @@ def _proved(db: sqlite3.Connection, transcript: bytes, message: m.Join) -> Saved
     return None
 
 
-def _state(saved: SavedInvitation | None, guest: AuthorId, now: int) -> m.JoinState:
+def _join_state(saved: SavedInvitation | None, guest: AuthorId, now: int) -> m.JoinState:
     if saved is None:
         return m.JoinState.UNKNOWN
     if saved.person is not None:

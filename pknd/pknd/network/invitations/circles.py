@@ -29,7 +29,7 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
-from pknd.network.sync.grants import GrantKeeper
+from pknd.network.sync.grants import GrantExchange
 from pknd.social.circles.continuations import follow, needs_consent, rival_of_link
 from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import keys_for
@@ -82,7 +82,7 @@ class CircleAdmission:
         self._people = people
         self._unannounced: list[tuple[str, list[Record]]] = []
         self._tasks = Tasks()
-        self._announcing = asyncio.Lock()
+        self._announce_lock = asyncio.Lock()
 
     async def answer(self, audience: str, peer: PeerAuthenticated, request: m.Join) -> m.Joined:
         """Decide on a guest who has proved a circle's invitation link."""
@@ -91,10 +91,10 @@ class CircleAdmission:
         def decide(db: sqlite3.Connection) -> tuple[m.Joined, list[Record] | None]:
             state, records = admit_guest(db, env, audience, request.proof, peer.author, request.name)
             if state is m.JoinState.ADMITTED:
-                data = write_welcome(audience, _newest_key(db, env, audience, peer))
+                data = write_welcome(audience, _newest_key_blocks(db, env, audience, peer))
             else:
-                others = admin_addresses(db, audience) if state is m.JoinState.NOT_NOW else []
-                data = write_referral(audience, others)
+                admins = admin_addresses(db, audience) if state is m.JoinState.NOT_NOW else []
+                data = write_referral(audience, admins)
             return m.Joined(state, data=data), records
 
         reply, records = await env.store.write(decide)
@@ -110,26 +110,30 @@ class CircleAdmission:
     async def _announce(self, audience: str, records: list[Record]) -> None:
         """Tell the members of a guest. That is work on every connection, so a crowd shares one turn."""
         self._unannounced.append((audience, records))
-        async with self._announcing:
+        async with self._announce_lock:
             if len(self._unannounced) > 1:
                 await asyncio.sleep(_ANNOUNCE_SECONDS)
-            due, self._unannounced = self._unannounced, []
-            if due:
-                await self._people.circles_changed([one for _, written in due for one in written])
-                await self._people.release_circles({circle for circle, _ in due})
+            batch, self._unannounced = self._unannounced, []
+            if batch:
+                await self._people.circles_changed(
+                    [record for _, guest_records in batch for record in guest_records]
+                )
+                await self._people.release_circles({circle for circle, _ in batch})
 
 
-def proved_circle(db: sqlite3.Connection, me: AuthorId, transcript: bytes, request: m.Join) -> str | None:
+def find_proved_circle(
+    db: sqlite3.Connection, me: AuthorId, transcript: bytes, request: m.Join
+) -> str | None:
     """Find the circle whose invitation a guest has proved, whichever admin made it."""
-    own = [
-        one.circle
-        for one in saved_invitations(db, own=True)
-        if one.circle and invitation_act(one).key == request.proof
+    own_circles = [
+        saved.circle
+        for saved in saved_invitations(db, own=True)
+        if saved.circle and invitation_act(saved).key == request.proof
     ]
-    found = own or [team.id for team in teams(db).values() if request.proof in team.links]
+    circles = own_circles or [team.id for team in teams(db).values() if request.proof in team.links]
     # A stranger's circle may repeat the public key.
-    found.sort(key=lambda circle: not noted_circles(db, me).get(circle))
-    return found[0] if found and proves_link(request.proof, transcript, request.data) else None
+    circles.sort(key=lambda circle: not noted_circles(db, me).get(circle))
+    return circles[0] if circles and proves_link(request.proof, transcript, request.data) else None
 
 
 def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = False) -> list[Address]:
@@ -137,34 +141,34 @@ def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = Fal
     team = team_of(db, audience)
     return [
         Address(*parse_address(address))
-        for one in peers(db)
+        for peer in peers(db)
         if team
-        and one.author in team.admins
-        and (address := one.public_address if public else next(iter(one.addresses), None))
-        and (one.author, one.device) not in team.log.lost
+        and peer.author in team.admins
+        and (address := peer.public_address if public else next(iter(peer.addresses), None))
+        and (peer.author, peer.device) not in team.log.lost
     ]
 
 
-def referred_to(invitation: Invitation, host: Connection, reply: m.Joined) -> list[Address] | None:
+def read_referred_admins(invitation: Invitation, host: Connection, reply: m.Joined) -> list[Address] | None:
     """Read the admins to dial from a refusal; None unless the host knows the invitation's circle."""
     try:
-        named = read_referral(reply.data, invitation)
+        addresses = read_referral(reply.data, invitation)
     except (BadEncoding, BadField):
         return None
     return [
-        one
-        for one in named
-        if may_follow(one.host, one.port, named_at="" if host.is_relayed else host.address)
+        address
+        for address in addresses
+        if may_follow(address.host, address.port, named_at="" if host.is_relayed else host.address)
     ]
 
 
 def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
     """Tell whether the user is a former member of the circle of a link."""
-    left = (circle for circle, is_in in noted_circles(db, me).items() if not is_in)
-    return any(pin_of(link.secret, circle) == link.pin for circle in left)
+    former_circles = (circle for circle, is_in in noted_circles(db, me).items() if not is_in)
+    return any(pin_of(link.secret, circle) == link.pin for circle in former_circles)
 
 
-def is_offered(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
+def is_introduction_link(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
     """Tell whether a link stands in an introduction that a friend has passed on to the user."""
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
     copies = (decoded(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
@@ -173,9 +177,9 @@ def is_offered(db: sqlite3.Connection, env: Environment, link: Invitation) -> bo
 
 def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> bytes | None:
     """Read the pin of the link that a passed-on comment offers, if it offers one."""
-    if not (isinstance(said := copy.body, Comment) and said.introduces and said.encloses):
+    if not (isinstance(comment := copy.body, Comment) and comment.introduces and comment.encloses):
         return None
-    note = get(db, said.encloses)
+    note = get(db, comment.encloses)
     if note is None or not is_enclosure(note.record) or note.record.author != copy.author:
         return None
     try:
@@ -184,7 +188,7 @@ def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> byte
         return None
 
 
-def _newest_key(
+def _newest_key_blocks(
     db: sqlite3.Connection, env: Environment, audience: str, peer: PeerAuthenticated
 ) -> list[bytes]:
     """Give a member the last roster and its key. The older ones follow on any connection."""
@@ -213,13 +217,13 @@ async def enter_circle(
     except (BadEncoding, BadField):
         return None
     if blocks:
-        await GrantKeeper(env, people).take(blocks, host)
+        await GrantExchange(env, people).receive(blocks, host)
     else:
         await changes.pull(host, audience, wanted=True)
-    return audience if await take_seat(env, people, saved, audience, host.peer.author) else None
+    return audience if await join_if_listed(env, people, saved, audience, host.peer.author) else None
 
 
-async def take_seat(
+async def join_if_listed(
     env: Environment, people: People, saved: SavedInvitation, audience: str, host: AuthorId | None
 ) -> AuthorId | None:
     """Join an invitation's circle if it lists the user, and return their admin.

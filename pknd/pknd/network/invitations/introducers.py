@@ -12,39 +12,45 @@ from pkn_protocol.reach.hashes import handle_proof, invitation_handle
 from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.route import Route, Way, contact_of
+from pknd.network.channel.route import Route, RouteKind, contact_of
 from pknd.network.invitations.addresses import is_too_long
 from pknd.network.reach.public_address import public_address_of
-from pknd.network.reach.requests import Declined, granted
+from pknd.network.reach.requests import Declined, request_or_raise
 from pknd.network.reach.service import Reach
-from pknd.network.reach.sockets import connect, show_ticket
+from pknd.network.reach.sockets import connect, send_ticket
 
 
 @value_class
 class Introducers:
-    """`reached` is told of an introducer that led to the inviter, so that it is dialled again later."""
+    """`on_reached` is told of an introducer that led to the inviter, so that it is dialled again later."""
 
     network: Network
     reach: Reach
-    reached: Callable[[Connection], Awaitable[None]]
+    on_reached: Callable[[Connection], Awaitable[None]]
 
-    def available(self, circle: str | None) -> Iterator[Address]:
+    def available_addresses(self, circle: str | None) -> Iterator[Address]:
         """List connected friends whom a guest can dial, helpers first. A circle's members count too."""
-        for connection, told in self.reach.friends.reports():
-            if not (told.trusts and self.reach.friends.may_bring_guests(connection, circle)):
+        for connection, report in self.reach.friends.reports():
+            if not (report.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
             is_outside = is_public(connection.address) or connection.route.tunnel is not None
-            if (named := public_address_of(connection, told)) and not is_too_long(Address(*named)):
-                yield Address(*named)
-            elif connection.outbound and connection.route.way is Way.DIALLED and is_outside:
+            if (public_address := public_address_of(connection, report)) and not is_too_long(
+                Address(*public_address)
+            ):
+                yield Address(*public_address)
+            elif connection.outbound and connection.route.kind is RouteKind.DIALLED and is_outside:
                 dialled = Address(*connection.remote)
                 yield Address(connection.address, dialled.port) if is_too_long(dialled) else dialled
-            elif told.listeners and is_public(told.listeners[0][0]):
-                yield Address(*told.listeners[0])
+            elif report.listeners and is_public(report.listeners[0][0]):
+                yield Address(*report.listeners[0])
 
-    def named_address(self) -> tuple[Address, ...]:
+    def configured_address(self) -> tuple[Address, ...]:
         """Return the setting `public_address`, if it is set."""
-        return (Address(*named),) if (named := self.reach.public.own()) else ()
+        return (
+            (Address(*public_address),)
+            if (public_address := self.reach.public_addresses.own_address())
+            else ()
+        )
 
     def public_addresses(self) -> Iterator[Address]:
         """List the addresses at which a guest needs no introducer."""
@@ -52,12 +58,15 @@ class Introducers:
 
     async def invitations_changed(self) -> None:
         """Tell the introducers which invitations hold now."""
-        await self.reach.consent_changed()
+        await self.reach.on_consent_changed()
 
-    def through_friends(self, invitation: Invitation) -> list[Callable[[], Awaitable[Connection]]]:
+    def dialers_via_friends(self, invitation: Invitation) -> list[Callable[[], Awaitable[Connection]]]:
         """List a way through each connected friend of the guest, since any of them may know the inviter."""
-        friends = (one for one, told in self.reach.friends.reports() if told.trusts)
-        return [partial(self.reach.connections.to_inviter, friend, invitation.secret) for friend in friends]
+        friends = (connection for connection, report in self.reach.friends.reports() if report.trusts)
+        return [
+            partial(self.reach.socket_opener.connect_to_inviter, friend, invitation.secret)
+            for friend in friends
+        ]
 
     async def dial_through(self, address: Address, invitation: Invitation) -> Connection:
         """Connect through an introducer, and remember it for later meetings; raises ChannelError, OSError."""
@@ -70,22 +79,22 @@ class Introducers:
                 memory.inviters.append(pair)
             await memory.save()
             if (friend := self.network.connections.get(relay.device)) is not None:
-                await self.reached(friend)
+                await self.on_reached(friend)
         return connection
 
 
 async def dial_through(network: Network, address: Address, invitation: Invitation) -> Connection:
     """Connect to the inviter through an introducer's pipe; raises ChannelError, OSError."""
     remote = (address.host, address.port)
-    known = (
+    existing = (
         connection
         for connection in network.connections.values()
         if connection.remote == remote and not connection.is_relayed
     )
-    friend = next(known, None) or await network.dial(*remote)
+    friend = next(existing, None) or await network.dial(*remote)
     proof = handle_proof(invitation_handle(invitation.secret), friend.peer.transcript)
     try:
-        ticket = (await granted(friend, m.Relay(proof=proof))).ticket
+        ticket = (await request_or_raise(friend, m.Relay(proof=proof))).ticket
     except Declined as declined:
         if declined.state is not m.ReachState.UNAVAILABLE:
             raise
@@ -94,5 +103,5 @@ async def dial_through(network: Network, address: Address, invitation: Invitatio
         raise ConnectionError("the inviter is offline, or the invitation is no longer open")
     listener = (friend.address, address.port) if friend.remote == remote else remote
     tunnel = friend.route.tunnel
-    pipe = await show_ticket(await (tunnel.open() if tunnel else connect(listener)), ticket)
-    return await network.dial_over(pipe, Route(Way.RELAYED, relay=contact_of(friend.peer)))
+    pipe = await send_ticket(await (tunnel.open() if tunnel else connect(listener)), ticket)
+    return await network.dial_over(pipe, Route(RouteKind.RELAYED, relay=contact_of(friend.peer)))

@@ -26,8 +26,8 @@ from pknd.storage.store.social.teams import (
     known_circles,
 )
 
-_GATHER_SECONDS = 0.3
-_ANSWER_SECONDS = 5.0
+_DEBOUNCE_SECONDS = 0.3
+_ANSWER_TIMEOUT_SECONDS = 5.0
 """A request without an answer is made again on the next connection."""
 
 
@@ -57,20 +57,20 @@ async def answer_member(
     return m.Joined(state)
 
 
-class SeatRequests:
+class MembershipRequests:
     """Sender of the user's choices to the admins of circles."""
 
     def __init__(self, env: Environment, network: Network) -> None:
         self._env = env
         self._network = network
-        self._asked: WeakKeyDictionary[Connection, dict[str, object]] = WeakKeyDictionary()
-        self._changed = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.PEOPLE)
+        self._notified_versions: WeakKeyDictionary[Connection, dict[str, object]] = WeakKeyDictionary()
+        self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.PEOPLE)
 
-    async def tell(self, circle: AnyCircle, request: m.Seat) -> m.JoinState:
+    async def notify_admins(self, circle: AnyCircle, request: m.Seat) -> m.JoinState:
         """Tell the connected admins of a choice that the user makes now, until one has agreed."""
         states = []
         for connection in self._connections_to_admins(circle):
-            states.append(await _ask(connection, request))
+            states.append(await _send_request(connection, request))
             if states[-1] is m.JoinState.ADMITTED:
                 return m.JoinState.ADMITTED
         return states[0] if states and m.JoinState.NOT_NOW not in states else m.JoinState.NOT_NOW
@@ -78,43 +78,47 @@ class SeatRequests:
     async def run(self) -> None:
         """Tell admins that the user has left their circles, once a connection and change."""
         while True:
-            await self._changed.wait(gather=_GATHER_SECONDS)
+            await self._wakeup.wait(gather=_DEBOUNCE_SECONDS)
             await self._env.store.pause.wait()
-            for circle in await self._env.store.read(self._due):
-                question = membership(circle).version()
-                asked = [
-                    self._asked.setdefault(connection, {})
+            for circle in await self._env.store.read(self._circles_to_leave):
+                version = membership(circle).version()
+                notified_versions = [
+                    self._notified_versions.setdefault(connection, {})
                     for connection in self._connections_to_admins(circle)
                 ]
-                if any(one.get(circle.id) != question for one in asked):
-                    for one in asked:
-                        one[circle.id] = question
-                    await self.tell(circle, m.Seat(circle.id))
+                if any(versions.get(circle.id) != version for versions in notified_versions):
+                    for versions in notified_versions:
+                        versions[circle.id] = version
+                    await self.notify_admins(circle, m.Seat(circle.id))
 
     def _connections_to_admins(self, circle: AnyCircle) -> list[Connection]:
         admins = membership(circle).approvers() - {self._env.keys.author}
-        return [one for one in self._network.connections.values() if one.peer.author in admins]
+        return [
+            connection
+            for connection in self._network.connections.values()
+            if connection.peer.author in admins
+        ]
 
-    def _due(self, db: sqlite3.Connection) -> list[AnyCircle]:
+    def _circles_to_leave(self, db: sqlite3.Connection) -> list[AnyCircle]:
         choices, me = choices_of_circles(db), self._env.keys.author
         if not choices:
             return []
         # A leaver who uses an invitation is on the roster a moment before their choice changes.
         invitations = [
-            one.content for one in saved_invitations(db, own=False) if not (one.joined or one.ended)
+            saved.content for saved in saved_invitations(db, own=False) if not (saved.joined or saved.ended)
         ]
         return [
             circle
             for audience, circle in known_circles(db).items()
             if choices.get(audience) is False
             and membership(circle).is_leaving_due(db, me)
-            and all(one.pin != pin_of(one.secret, audience) for one in invitations)
+            and all(invitation.pin != pin_of(invitation.secret, audience) for invitation in invitations)
         ]
 
 
-async def _ask(connection: Connection, request: m.Seat) -> m.JoinState:
+async def _send_request(connection: Connection, request: m.Seat) -> m.JoinState:
     try:
-        reply = await connection.request(request, timeout_s=_ANSWER_SECONDS)
+        reply = await connection.request(request, timeout_s=_ANSWER_TIMEOUT_SECONDS)
     except (ConnectionClosed, TimeoutError):
         return m.JoinState.NOT_NOW
     # An earlier program keeps leavers on its roster.

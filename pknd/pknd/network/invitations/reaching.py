@@ -10,21 +10,21 @@ from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.dial import Turn
+from pknd.network.channel.dial import AwaitTurn
 from pknd.network.channel.network import Network
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
-from pknd.network.peers.dial_race import STAGGER_SECONDS, DialWay, race_dials
+from pknd.network.peers.dial_race import STAGGER_SECONDS, DialAttempt, race_dials
 from pknd.network.peers.service import join_address
 
-DIAL_SECONDS = 8.0
+DIAL_TIMEOUT_SECONDS = 8.0
 """For one address, from the first packet to the authenticated peer."""
-_FRIEND_SECONDS = 0.3
+_FRIEND_DELAY_SECONDS = 0.3
 """Before a friend is asked, who may not have heard of a new invitation yet."""
-_GUESS_SECONDS = 0.1
+_FALLBACK_STAGGER_SECONDS = 0.1
 """Between the requests to two friends, so that few of them open a pipe."""
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
-_ELSEWHERE = "answers: you may be on another network"
-_BUSY = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
+_OTHER_NETWORK_TEXT = "answers: you may be on another network"
+_BUSY_NOTICE = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
 
 class InviterNotReached(Exception):
@@ -42,7 +42,7 @@ def connected_inviters(network: Network, invitation: Invitation) -> list[Connect
     ]
 
 
-def is_at(connection: Connection, invitation: Invitation) -> bool:
+def is_at_invitation_address(connection: Connection, invitation: Invitation) -> bool:
     """Tell whether a connected machine listens at an address of the invitation."""
     port = connection.remote[1] if connection.outbound else connection.peer.port
     return any(
@@ -52,52 +52,53 @@ def is_at(connection: Connection, invitation: Invitation) -> bool:
 
 async def dial_inviter(
     network: Network,
-    through: Callable[[Address, Invitation], Awaitable[Connection]],
+    dial_introducer: Callable[[Address, Invitation], Awaitable[Connection]],
     invitation: Invitation,
-    guesses: Sequence[Callable[[], Awaitable[Connection]]] = (),
+    fallback_dialers: Sequence[Callable[[], Awaitable[Connection]]] = (),
 ) -> Connection:
     """Connect to the inviter at the addresses of the invitation, or else through its introducers.
 
-    `guesses` are tried last. Most lead nowhere, so their problems are not reported.
+    `fallback_dialers` are tried last. Most lead nowhere, so their problems are not reported.
 
     Raises:
         InviterNotReached: with the problem at each address.
     """
 
-    async def checked(way: Callable[[], Awaitable[Connection]]) -> Connection:
-        async with asyncio.timeout(DIAL_SECONDS):
-            connection = await way()
+    async def dial_and_check(dial: Callable[[], Awaitable[Connection]]) -> Connection:
+        async with asyncio.timeout(DIAL_TIMEOUT_SECONDS):
+            connection = await dial()
         if not invitation.is_by(connection.peer.author):
             raise ConnectionError(
-                Notice(f"the pkn of another person {_ELSEWHERE}", code=NoticeCode.ANOTHER_PERSON)
+                Notice(f"the pkn of another person {_OTHER_NETWORK_TEXT}", code=NoticeCode.ANOTHER_PERSON)
             )
         return connection
 
-    async def direct(address: Address, *, turn: Turn) -> Connection:
-        return await checked(partial(network.dial, address.host, address.port, turn=turn))
+    async def dial_directly(address: Address, *, turn: AwaitTurn) -> Connection:
+        return await dial_and_check(partial(network.dial, address.host, address.port, await_turn=turn))
 
-    async def indirect(way: Callable[[], Awaitable[Connection]], *, turn: Turn) -> Connection:
-        await asyncio.sleep(_FRIEND_SECONDS)
-        return await checked(way)
+    async def dial_via_friend(dial: Callable[[], Awaitable[Connection]], *, turn: AwaitTurn) -> Connection:
+        await asyncio.sleep(_FRIEND_DELAY_SECONDS)
+        return await dial_and_check(dial)
 
-    ways: dict[str, DialWay] = {
-        join_address(to.host, to.port): partial(direct, to) for to in invitation.addresses
+    dialers: dict[str, DialAttempt] = {
+        join_address(address.host, address.port): partial(dial_directly, address)
+        for address in invitation.addresses
     }
     for friend in invitation.introducers:
         name = f"the inviter's friend at {join_address(friend.host, friend.port)}"
-        ways[name] = partial(indirect, partial(through, friend, invitation))
+        dialers[name] = partial(dial_via_friend, partial(dial_introducer, friend, invitation))
     failures: dict[str, DialFailure] = {}
     connection = await race_dials(
-        ways | {str(place): partial(indirect, way) for place, way in enumerate(guesses)},
+        dialers | {str(index): partial(dial_via_friend, dial) for index, dial in enumerate(fallback_dialers)},
         failures.__setitem__,
-        lambda name: STAGGER_SECONDS if name in ways else _GUESS_SECONDS,
+        lambda name: STAGGER_SECONDS if name in dialers else _FALLBACK_STAGGER_SECONDS,
     )
     if connection is None:
-        raise InviterNotReached(tuple(Unreached(name, _word_failure(failures[name])) for name in ways))
+        raise InviterNotReached(tuple(Unreached(name, _describe_failure(failures[name])) for name in dialers))
     return connection
 
 
-def _word_failure(failure: DialFailure) -> str:
+def _describe_failure(failure: DialFailure) -> str:
     if failure.outcome is DialOutcome.SELF:
-        return f"this computer itself {_ELSEWHERE}"
-    return _BUSY if failure.code is NoticeCode.CROWDED else failure.sentence()
+        return f"this computer itself {_OTHER_NETWORK_TEXT}"
+    return _BUSY_NOTICE if failure.code is NoticeCode.CROWDED else failure.to_notice()

@@ -51,13 +51,13 @@ from pknd.storage.store.social.invitations import (
 
 DEFAULT_MINUTES = 7 * 24 * 60
 MAX_MINUTES = 366 * 24 * 60
-_ADMINS_FIRST = 2
+_MAX_PREFERRED_ADMINS = 2
 """Other admins whose addresses go into an invitation before the further ones of this machine."""
 MAX_SAVED_INVITATIONS = 256
 """Invitations, used and expired ones included. Each guest's proof is compared with all."""
 
 
-class InvitationDesk:
+class InvitationService:
     """Invitations of this person. `addresses` gives those at which others may reach this machine."""
 
     def __init__(
@@ -66,16 +66,16 @@ class InvitationDesk:
         people: People,
         addresses: Callable[[], tuple[Address, ...]],
         introducers: Introducers,
-        mapper: PortMapper,
-        compare: Callable[[str], Awaitable[object]],
+        port_mapper: PortMapper,
+        compare_circle: Callable[[str], Awaitable[object]],
         discovery_timer: DiscoveryTimer,
     ) -> None:
         self._env = env
         self._people = people
-        self._addresses = addresses
+        self._own_addresses = addresses
         self._introducers = introducers
-        self._mapper = mapper
-        self._compare = compare
+        self._port_mapper = port_mapper
+        self._compare_circle = compare_circle
         self._discovery_timer = discovery_timer
 
     async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
@@ -90,7 +90,7 @@ class InvitationDesk:
                 ErrorCode.BAD_REQUEST, "an invitation lasts from a minute to a year", "choose another time"
             )
         petname = checked_petname(request.petname)
-        given = tuple(Address(*parse_address(address)) for address in request.addresses)
+        given_addresses = tuple(Address(*parse_address(address)) for address in request.addresses)
         circle = None
         if request.circle is not None:
             kind, circle = Kind.CIRCLE, find_own_circle(self._people.view, request.circle).id
@@ -99,15 +99,17 @@ class InvitationDesk:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
         elif request.reader:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a team has readers", "name the team")
-        async with self._mapper.inviting():
-            return await self._make(kind, minutes, petname, given, circle, reader=request.reader)
+        async with self._port_mapper.open_for_invitation():
+            return await self._create_invitation(
+                kind, minutes, petname, given_addresses, circle, reader=request.reader
+            )
 
-    async def _make(
+    async def _create_invitation(
         self,
         kind: Kind,
         minutes: int,
         petname: str | None,
-        given: tuple[Address, ...],
+        given_addresses: tuple[Address, ...],
         circle: str | None,
         *,
         reader: bool,
@@ -115,24 +117,28 @@ class InvitationDesk:
         now, secret = self._env.now(), self._env.random_bytes(SECRET_BYTES)
         pin = b"" if circle is None else pin_of(secret, circle)
         team = self._people.view.teams.get(circle or "")
-        mailbox = bool(team and team.mailbox)
+        has_mailbox = bool(team and team.mailbox)
         # Further addresses of the local network give way to those for the internet.
-        own = self._addresses()
-        servers = await self._env.store.read(lambda db: admin_addresses(db, circle or "", public=True))
-        setting = self._introducers.named_address()
-        public = await shorten_addresses(setting)
-        if setting and not (public or given):
+        local_addresses = self._own_addresses()
+        public_admins = await self._env.store.read(lambda db: admin_addresses(db, circle or "", public=True))
+        configured = self._introducers.configured_address()
+        public = await shorten_addresses(configured)
+        if configured and not (public or given_addresses):
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
-                f'"{setting[0].host}" is too long for an invitation, and has no public IP address here',
+                f'"{configured[0].host}" is too long for an invitation, and has no public IP address here',
                 "set public_address to the IP address, or give that address with the invitation",
             )
-        named = (*given, *public, *await shorten_addresses(servers[:1]))
-        first = fitting_addresses(
-            (*named, *own[:1], *self._introducers.public_addresses()), pin=pin, mailbox=mailbox
+        explicit = (*given_addresses, *public, *await shorten_addresses(public_admins[:1]))
+        preferred = fitting_addresses(
+            (*explicit, *local_addresses[:1], *self._introducers.public_addresses()),
+            pin=pin,
+            mailbox=has_mailbox,
         )
-        friends = (friend for friend in self._introducers.available(circle) if friend not in first)
-        introducers = fitting_introducers(friends, first, pin, mailbox=mailbox)
+        friends = (
+            friend for friend in self._introducers.available_addresses(circle) if friend not in preferred
+        )
+        introducers = fitting_introducers(friends, preferred, pin, mailbox=has_mailbox)
         admins = await self._env.store.read(lambda db: admin_addresses(db, circle or ""))
         content = Invitation(
             kind,
@@ -140,13 +146,16 @@ class InvitationDesk:
             secret,
             (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
             fitting_addresses(
-                (*first, *admins[:_ADMINS_FIRST], *own, *admins), introducers, pin, mailbox=mailbox
+                (*preferred, *admins[:_MAX_PREFERRED_ADMINS], *local_addresses, *admins),
+                introducers,
+                pin,
+                mailbox=has_mailbox,
             ),
             introducers,
             pin,
-            mailbox,
+            has_mailbox,
         )
-        if missing := [address for address in given if address not in content.addresses]:
+        if missing := [address for address in given_addresses if address not in content.addresses]:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
                 f"there is no room for {join_address(missing[0].host, missing[0].port)} in an invitation",
@@ -172,17 +181,19 @@ class InvitationDesk:
                 note_circle(db, saved.number, circle, saved.basis)
             return saved
 
-        made = await self._change(work)
+        invitation = await self._commit_change(work)
         if records:
             await self._people.circles_changed(records)
-        await self._env.store.pause.allow(f"invitation {made.number}")
+        await self._env.store.pause.allow(f"invitation {invitation.number}")
         self._discovery_timer.renew()
-        return made
+        return invitation
 
-    async def invitations(self) -> shapes.Invitations:
+    async def list_invitations(self) -> shapes.Invitations:
         """List the invitations, used and expired ones for a month."""
         saved = await self._env.store.read(lambda db: saved_invitations(db, own=True))
-        return shapes.Invitations(tuple([await self._shape(one) for one in saved]))
+        return shapes.Invitations(
+            tuple([await self._describe_invitation(invitation) for invitation in saved])
+        )
 
     async def remove(self, number: int) -> shapes.Invitation:
         """Remove an invitation, so that it admits nobody any more.
@@ -192,30 +203,32 @@ class InvitationDesk:
         """
 
         def work(db: sqlite3.Connection) -> SavedInvitation:
-            found = find_invitation(db, number)
-            if found is None or not found.own:
+            saved = find_invitation(db, number)
+            if saved is None or not saved.own:
                 raise DomainError(
                     ErrorCode.NO_SUCH_INVITATION,
                     f"there is no invitation {number}",
                     NextStep(Step.LIST_INVITATIONS),
                 )
-            if members := stored_membership(db, found.circle):
-                members.end_invitation(db, self._env, found)
+            if members := stored_membership(db, saved.circle):
+                members.end_invitation(db, self._env, saved)
             remove_invitation(db, number)
-            return found
+            return saved
 
-        return await self._change(work)
+        return await self._commit_change(work)
 
-    async def _change(self, work: Callable[[sqlite3.Connection], SavedInvitation]) -> shapes.Invitation:
+    async def _commit_change(
+        self, work: Callable[[sqlite3.Connection], SavedInvitation]
+    ) -> shapes.Invitation:
         saved = await self._env.store.write(work)
         if saved.circle:
             await self._people.refresh()
-            await self._compare(saved.circle)
+            await self._compare_circle(saved.circle)
         await self._introducers.invitations_changed()
-        await self._mapper.need_changed()
-        return await self._shape(saved)
+        await self._port_mapper.recheck_need()
+        return await self._describe_invitation(saved)
 
-    async def _shape(self, saved: SavedInvitation) -> shapes.Invitation:
+    async def _describe_invitation(self, saved: SavedInvitation) -> shapes.Invitation:
         content, guest = saved.content, saved.person
         state = shapes.InvitationState.OPEN
         if guest is not None:
@@ -240,8 +253,8 @@ class InvitationDesk:
             person=None if guest is None or content.kind is Kind.DEVICE else did_key(guest),
             name=saved.name,
             used=saved.joined,
-            introducers=tuple(join_address(one.host, one.port) for one in content.introducers),
-            open_port=self._mapper.notice if state is shapes.InvitationState.OPEN else None,
+            introducers=tuple(join_address(address.host, address.port) for address in content.introducers),
+            open_port=self._port_mapper.notice if state is shapes.InvitationState.OPEN else None,
             circle=saved.circle and audience_label(self._people.view, saved.circle),
             suspended=suspended,
             mailbox=content.mailbox,

@@ -13,61 +13,61 @@ from pkn_protocol.mailbox.moving import has_notice
 from pkn_protocol.mailbox.writing import KEPT_MS
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.box import MAX_LISTED, Mailbox
-from pknd.network.mailbox.places.place import Failure
+from pknd.network.mailbox.places.place import PlaceFailure
 from pknd.network.mailbox.state import MailboxState
 from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.social.trust.view import PeopleView
 
-SILENT_MS = 3 * DAY_MS
+SILENCE_ALERT_MS = 3 * DAY_MS
 """Longer than a weekend."""
-_TOLD_MS = 7 * DAY_MS
+_LOSS_ALERT_MS = 7 * DAY_MS
 """An alert about a loss ends by itself, since no act of the user can end it."""
-_OFFLINE_MS = HOUR_MS
+_OFFLINE_GRACE_MS = HOUR_MS
 """A laptop without a network is no fault of the mailbox."""
 
 
 def mailbox_alerts(
-    box: Mailbox, state: MailboxState, view: PeopleView, now: int, *, has_work: bool
+    box: Mailbox, state: MailboxState, view: PeopleView, now: int, *, has_unread_work: bool
 ) -> Iterator[Alert]:
     """Yield at most one alert about the storage, and those about people and large items."""
     if box.team and state.circle not in view.circles and not box.saved.invitation:
         return  # A former member is meant to lose the storage.
-    mailbox = f"the mailbox of {state.name}" if state.name else "the invitation's mailbox"
-    silence = now - max(state.last_receipt or 0, box.saved.since)
+    label = f"the mailbox of {state.name}" if state.name else "the invitation's mailbox"
+    silence_ms = now - max(state.last_receipt or 0, box.saved.since)
     saved, team = box.saved, box.team
     details = Notice("", NextStep(Step.SHOW_MAILBOX, {"circle": state.name}))
     if guests := list(box.guests.values())[:MAX_LISTED]:
-        names = ", ".join(f"“{one.name}”" for one in guests)
+        names = ", ".join(f"“{guest.name}”" for guest in guests)
         yield Alert(
             "mailbox-guests", f"{names} asked to join {state.name}, by a link that has expired", details
         )
-    if team and view.me in team.admins and (names := ", ".join(_turned_away(box, team, now))):
+    if team and view.me in team.admins and (names := ", ".join(_refused_guest_names(box, team, now))):
         text = f"{names} asked to join {state.name}, by a link that ended when a member left or was removed"
         yield Alert("mailbox-refused", text, "send a new link if they are welcome")
-    yield from _leftovers(box.found, mailbox, view, now)
-    fails = saved.problem and (
-        saved.failure != Failure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_MS
+    yield from _leftover_alerts(box.status, label, view, now)
+    is_failing = saved.problem and (
+        saved.failure != PlaceFailure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_GRACE_MS
     )
-    is_unseen = not box.found.is_read_since_move and now - saved.left_at < _TOLD_MS
+    may_have_unread_work = not box.status.is_read_since_move and now - saved.left_at < _LOSS_ALERT_MS
     if (
         saved.left_at
-        and fails
-        and (has_work or is_unseen)
-        and any(view.me in one.admins for one in box.teams)
+        and is_failing
+        and (has_unread_work or may_have_unread_work)
+        and any(view.me in carried_team.admins for carried_team in box.teams)
     ):
         yield Alert(
             "mailbox-old-place-lost",
-            f"the old place of {mailbox} {'has' if has_work else 'may have'} unread work, "
+            f"the old place of {label} {'has' if has_unread_work else 'may have'} unread work, "
             f"but {saved.problem}",
             "bring that place back, or ask former members for their last pages",
         )
     if team and team.mailbox_move and view.me in team.admins:
         age = now - team.log[team.mailbox_move].time
         if state.not_followed and age < KEPT_MS:
-            text = f"{mailbox} has moved, and still waits for {view.listed(state.not_followed)} to follow"
+            text = f"{label} has moved, and still waits for {view.listed(state.not_followed)} to follow"
             yield Alert("mailbox-moving", text, details)
-        if saved.left_at and saved.problem and age < SILENT_MS and not has_notice(team, box.entries):
-            text = f"the old place of {mailbox} has no notice of the move: {saved.problem}"
+        if saved.left_at and saved.problem and age < SILENCE_ALERT_MS and not has_notice(team, box.entries):
+            text = f"the old place of {label} has no notice of the move: {saved.problem}"
             yield Alert("mailbox-move-untold", text, "tell the members of the new place yourself")
     if saved.left_at:
         return
@@ -79,49 +79,49 @@ def mailbox_alerts(
     if state.held_back:
         more = ", like others" if state.held_back[1:] else ""
         yield Alert("mailbox-too-large", f"{state.held_back[0]}{more}, and needs a connection", details)
-    if fails:
+    if is_failing:
         yield Alert(
             "mailbox-failing",
-            f"{mailbox} {box.trouble}",
+            f"{label} {box.trouble}",
             saved.advice or "check the storage and your network",
         )
     elif state.halted_by:
         yield Alert(
             "mailbox-halted",
             f"{view.name(state.halted_by[0])[0]}'s computer does not count this one as a member,"
-            f" so no page goes into {mailbox}",
+            f" so no page goes into {label}",
             "ask an admin whether you were removed; a new computer is counted once theirs has been on",
         )
     elif state.unconfirmed:
         yield Alert(
             "mailbox-unconfirmed",
-            f"an admin has changed {mailbox} ({state.hint}), and their newer files are not in"
+            f"an admin has changed {label} ({state.hint}), and their newer files are not in"
             f' "{state.address}"; ask them, then confirm that place or name the new one',
             Notice("", NextStep(Step.NAME_MAILBOX, {"circle": state.name})),
         )
     elif state.unreadable and not saved.problem:
         yield Alert(
             "mailbox-damaged",
-            f"{mailbox} {box.trouble}",
+            f"{label} {box.trouble}",
             "pages may be missing until a member posts them again; "
             "restore or delete a file that stays for days",
         )
     elif (
-        silence >= SILENT_MS
+        silence_ms >= SILENCE_ALERT_MS
         and (state.last_round or saved.problem)
         and not state.waits_until
         and view.readers(state.circle or "")
     ):
         yield Alert(
             "mailbox-silent",
-            f"no other member has answered in {mailbox} for {silence // DAY_MS} days",
+            f"no other member has answered in {label} for {silence_ms // DAY_MS} days",
             f'check that "{state.address}" is shared and in sync, and that they have named it too',
         )
     people = view.listed(state.pending_removals)
     if state.removal_vanished:
         yield Alert(
             "mailbox-removal-vanished",
-            f"your removal of {people} vanished from {mailbox} before any member confirmed it",
+            f"your removal of {people} vanished from {label} before any member confirmed it",
             "take away their access to the storage, and tell the members; pkn posts it again",
         )
     elif people:
@@ -131,33 +131,40 @@ def mailbox_alerts(
         )
 
 
-def _leftovers(found: MailboxStatus, mailbox: str, view: PeopleView, now: int) -> Iterator[Alert]:
+def _leftover_alerts(status: MailboxStatus, label: str, view: PeopleView, now: int) -> Iterator[Alert]:
     """Yield the alerts about the packs of former members and removed devices."""
-    if people := found.locked_by - view.blocked:
-        text = f"{view.listed(people)} left work in {mailbox} under a key that this computer lacks"
+    if people := status.locked_by - view.blocked:
+        text = f"{view.listed(people)} left work in {label} under a key that this computer lacks"
         yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
-    if people := found.erased_with:
-        text = f"erased text is still in {mailbox}, in a file with unread work of {view.listed(people)}"
+    if people := status.erased_with:
+        text = f"erased text is still in {label}, in a file with unread work of {view.listed(people)}"
         yield Alert("mailbox-keeps-erased", text, "accept that work, or both go 30 days after they left")
-    if people := {one for one, since in found.vanished.values() if now - since < _TOLD_MS} - view.blocked:
-        text = f"work of {view.listed(people)} was deleted from {mailbox} before an admin accepted it"
+    if (
+        people := {author for author, since in status.vanished.values() if now - since < _LOSS_ALERT_MS}
+        - view.blocked
+    ):
+        text = f"work of {view.listed(people)} was deleted from {label} before an admin accepted it"
         yield Alert("mailbox-work-vanished", text, "if you want it, restore the files or ask them for it")
-    if people := {one for one, since in found.dropped.items() if now - since < _TOLD_MS} - view.blocked:
+    if (
+        people := {author for author, since in status.dropped.items() if now - since < _LOSS_ALERT_MS}
+        - view.blocked
+    ):
         whose = "yours" if people == {view.me} else view.listed(people)
-        text = f"a removed computer of {whose} left changes in {mailbox}, which do not count"
+        text = f"a removed computer of {whose} left changes in {label}, which do not count"
         yield Alert("mailbox-dropped", text, "its owner has to publish missing pages again")
 
 
-def _turned_away(box: Mailbox, team: Team, now: int) -> list[str]:
+def _refused_guest_names(box: Mailbox, team: Team, now: int) -> list[str]:
     """Name the guests whom an admin's daemon lately refused, though their link was not withdrawn."""
-    refused = {
-        one.message.knock
-        for one in box.entries
-        if isinstance(one.message, Refusal) and now - one.found < SILENT_MS
+    refused_knocks = {
+        entry.message.knock
+        for entry in box.entries
+        if isinstance(entry.message, Refusal) and now - entry.found < SILENCE_ALERT_MS
     }
     return [
-        f"“{one.message.name}”"
-        for one in box.entries
-        if one.name in refused and isinstance(one.message, Knock) and one.cover
-        if one.cover.author not in team.people and team.link_state(one.cover.secret, 0) is JoinState.SUSPENDED
+        f"“{entry.message.name}”"
+        for entry in box.entries
+        if entry.name in refused_knocks and isinstance(entry.message, Knock) and entry.cover
+        if entry.cover.author not in team.people
+        and team.link_state(entry.cover.secret, 0) is JoinState.SUSPENDED
     ][:MAX_LISTED]

@@ -31,15 +31,15 @@ from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import read_entries
-from pknd.network.mailbox.large_files import fetch_parts, sealed_in
-from pknd.network.mailbox.letters import LetterReader, Opened
-from pknd.network.mailbox.local_state import carried_teams, read_stamp
+from pknd.network.mailbox.large_files import fetch_parts, get_inner_record
+from pknd.network.mailbox.letters import LetterReader, OpenedLetter
+from pknd.network.mailbox.local_state import carried_teams, read_change_stamp
+from pknd.network.mailbox.membership import enter_named_team, find_team, join_or_knock
 from pknd.network.mailbox.places.addresses import open_place, server_of
-from pknd.network.mailbox.places.place import Failure, Place, PlaceError, denied
-from pknd.network.mailbox.rounds import Rounds
-from pknd.network.mailbox.seats import find_team, knock, take_part
-from pknd.network.mailbox.state import MailboxDependencies, MailboxState, unused_state
-from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.places.place import Place, PlaceError, PlaceFailure, denied_error
+from pknd.network.mailbox.rounds import RoundRunner
+from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
+from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus, read_status, save_status
 from pknd.social.circles.confirmations import pending_removals
 from pknd.social.circles.work_report import unread_work
@@ -51,12 +51,12 @@ from pknd.storage.store.settings import UNREAD_WORK
 from pknd.storage.store.social.mailboxes import SavedMailbox, save_mailbox
 from pknd.storage.store.social.people import device_block
 
-ROUND_SECONDS = 60.0
-FLUSH_SECONDS = 10.0
+ROUND_INTERVAL_SECONDS = 60.0
+FLUSH_TIMEOUT_SECONDS = 10.0
 """A command waits so long for its round."""
-_GATHER_SECONDS = 0.5
+_DEBOUNCE_SECONDS = 0.5
 """Records that are written in a row share a pack."""
-_MAX_FAILED_LOGINS, _REFUSED_MS = 2, 6 * HOUR_MS
+_MAX_FAILED_LOGINS, _LOGIN_BACKOFF_MS = 2, 6 * HOUR_MS
 """Failed logins before a pause, and its length. A company locks an account after three to ten."""
 MAX_LISTED = 20
 
@@ -66,34 +66,36 @@ class Mailbox:
 
     def __init__(
         self,
-        around: MailboxDependencies,
+        deps: MailboxDependencies,
         saved: SavedMailbox,
         boxes: Collection[Mailbox],
         place: Place | None = None,
     ) -> None:
-        self._around, self._env, self._place = around, around.env, place
+        self._deps, self._env, self._place = deps, deps.env, place
         self.saved, self._boxes = saved, boxes
-        self.found, self._stored = MailboxStatus(), MailboxStatus()
+        self.status, self._saved_status = MailboxStatus(), MailboxStatus()
         self.server = server_of(saved.address)
         self.login: Login | None = None
-        self._listing = asyncio.Lock()
+        self._listing_lock = asyncio.Lock()
         self.waits_until = 0
         self._last_round: int | None = None
-        self._opened: tuple[Storage, Rounds] | None = None
-        self._wake = self._env.store.changes.wakeup(Topic.ITEMS, Topic.REMARKS, Topic.REMOVALS, Topic.PEOPLE)
+        self._storage_and_rounds: tuple[MailboxStorage, RoundRunner] | None = None
+        self._wakeup = self._env.store.changes.wakeup(
+            Topic.ITEMS, Topic.REMARKS, Topic.REMOVALS, Topic.PEOPLE
+        )
         self._is_retry_requested = asyncio.Event()
         self._next_round = asyncio.Event()
         self._lock = asyncio.Lock()
-        self._planned: tuple[object, int] = (None, 0)
+        self._last_idle_round: tuple[object, int] = (None, 0)
         """The store's stamp at the last round that found nothing to do, and its time."""
 
     @property
     def teams(self) -> list[Team]:
-        return carried_teams(self._around.people.view, self.saved.circle)
+        return carried_teams(self._deps.people.view, self.saved.circle)
 
     @property
     def team(self) -> Team | None:
-        return self._around.people.view.teams.get(self.saved.circle or "")
+        return self._deps.people.view.teams.get(self.saved.circle or "")
 
     @property
     def is_reading(self) -> bool:
@@ -101,19 +103,19 @@ class Mailbox:
 
     @property
     def entries(self) -> Collection[CatalogueEntry]:
-        return self._opened[0].entries if self._opened else ()
+        return self._storage_and_rounds[0].entries if self._storage_and_rounds else ()
 
     @property
     def guests(self) -> dict[AuthorId, LateGuest]:
-        found, blocked = self.found.guests, self._around.people.view.blocked
-        return {person: one for person, one in found.items() if person not in blocked}
+        guests, blocked = self.status.guests, self._deps.people.view.blocked
+        return {person: guest for person, guest in guests.items() if person not in blocked}
 
     @property
-    def unreadable(self) -> list[CatalogueEntry]:
-        return self._opened[0].unreadable() if self._opened else []
+    def unreadable_files(self) -> list[CatalogueEntry]:
+        return self._storage_and_rounds[0].unreadable_files() if self._storage_and_rounds else []
 
     @property
-    def is_left(self) -> bool:
+    def is_former_place(self) -> bool:
         """Whether the team has moved away from this place."""
         return bool(
             self.saved.left_at
@@ -126,7 +128,7 @@ class Mailbox:
         return bool(self.team and not is_confirmed(self.team, self.entries, self.saved.confirmed))
 
     @property
-    def is_left_alone(self) -> bool:
+    def is_left_without_move(self) -> bool:
         """Whether this admin has named another place without a move, so that members may still be here."""
         saved, team = self.saved, self.team
         return bool(saved.is_replaced and team and team.mailbox_update and saved.move == team.mailbox_move)
@@ -148,157 +150,163 @@ class Mailbox:
             return "has moved, and this computer needs its new place"
         if self.saved.problem:
             return f"does not work: {self.saved.problem}"
-        if self.found.halted_by:
+        if self.status.halted_by:
             return "does not count this computer as a member"
         if self.is_unconfirmed:
             return "may have moved, so its place on this computer needs confirming"
-        if files := self.unreadable:
+        if files := self.unreadable_files:
             return f"has {count(len(files), 'file')} that cannot be read, such as {files[0].name}"
         return None
 
     @property
-    def _account(self) -> list[Mailbox]:
+    def _same_account_boxes(self) -> list[Mailbox]:
         """The places that send the same password to the same server. One on trial stands alone."""
-        same = [one for one in self._boxes if (one.server, one.login) == (self.server, self.login)]
-        return same if self in same else [self]
+        same_account = [box for box in self._boxes if (box.server, box.login) == (self.server, self.login)]
+        return same_account if self in same_account else [self]
 
     @property
     def _is_locked_out(self) -> bool:
         saved, now = self.saved, self._env.now()
-        doubted = [one.saved for one in self._account if not one.found.is_login_good]
-        shared = doubted if saved in doubted else [saved]
+        unproven = [box.saved for box in self._same_account_boxes if not box.status.is_login_good]
+        counted = unproven if saved in unproven else [saved]
         # The places take turns, since the server may refuse one folder only.
-        trying = [one for one in shared if not one.left_at and one.failure in ("", Failure.LOGIN)]
-        if any(one.refusals < saved.refusals for one in trying) and is_within(
-            saved.refused_at, 2 * _REFUSED_MS, now
+        active = [
+            other for other in counted if not other.left_at and other.failure in ("", PlaceFailure.LOGIN)
+        ]
+        if any(other.refusals < saved.refusals for other in active) and is_within(
+            saved.refused_at, 2 * _LOGIN_BACKOFF_MS, now
         ):
             return True
-        waits = (saved.left_at and saved.refusals) or any(
-            is_within(one.refused_at, _REFUSED_MS, now) for one in shared
+        must_wait = (saved.left_at and saved.refusals) or any(
+            is_within(other.refused_at, _LOGIN_BACKOFF_MS, now) for other in counted
         )
-        return sum(one.refusals for one in shared) >= _MAX_FAILED_LOGINS and bool(waits)
+        return sum(other.refusals for other in counted) >= _MAX_FAILED_LOGINS and bool(must_wait)
 
-    async def recall(self) -> None:
+    async def load(self) -> None:
         """Read the stored findings and the login, before any mailbox has a round."""
-        self._stored = await self._env.store.read(partial(read_status, mailbox=self.saved.number))
-        self.found = replace(self._stored)
+        self._saved_status = await self._env.store.read(partial(read_status, mailbox=self.saved.number))
+        self.status = replace(self._saved_status)
         with suppress(DomainError):  # The first round reports it.
-            self.login = await asyncio.to_thread(read_login, self._around.keys_folder, self.saved.address)
+            self.login = await asyncio.to_thread(read_login, self._deps.keys_folder, self.saved.address)
 
-    async def renew(self, login: Login) -> None:
+    async def replace_login(self, login: Login) -> None:
         """Go on with a password that the server has just taken for another place."""
         async with self._lock:
-            await asyncio.to_thread(keep_login, self._around.keys_folder, self.saved.address, login)
+            await asyncio.to_thread(keep_login, self._deps.keys_folder, self.saved.address, login)
             if self._place:
                 await self._place.close()
-            self.login, self._place, self._opened = login, None, None
-            await self._change(replace(self.saved, refusals=0))
+            self.login, self._place, self._storage_and_rounds = login, None, None
+            await self._update_saved(replace(self.saved, refusals=0))
         self.retry_now()
 
     async def unread_work(self) -> list[Contribution]:
-        view, teams, number = self._around.people.view, self.teams, self.saved.number
+        view, teams, number = self._deps.people.view, self.teams, self.saved.number
         return await self._env.store.read(
-            lambda db: [one for team in teams for one in unread_work(db, view, team.id, number)]
+            lambda db: [
+                contribution for team in teams for contribution in unread_work(db, view, team.id, number)
+            ]
         )
 
-    def held_back(self, circle: str) -> dict[Cid, str]:
-        return self.found.held_back.get(circle, {})
+    def oversized_records(self, circle: str) -> dict[Cid, str]:
+        return self.status.held_back.get(circle, {})
 
     def carries(self, circle: str | None) -> bool:
-        return any(one.id == circle for one in self.teams)
+        return any(team.id == circle for team in self.teams)
 
     def retry_now(self) -> None:
         self._is_retry_requested.set()
-        self._wake.set()
+        self._wakeup.set()
 
     async def flush(self) -> None:
         self.retry_now()
-        await _wait(self._next_round, FLUSH_SECONDS)
+        await _wait_for_event(self._next_round, FLUSH_TIMEOUT_SECONDS)
 
     async def run(self) -> None:
         """Run rounds until the mailbox has ended, or the guest is refused."""
         while True:
             this_round, self._next_round = self._next_round, asyncio.Event()
             self._is_retry_requested.clear()
-            stamp = await self._stamp()
+            stamp = await self._read_change_stamp()
             try:
                 async with self._lock:
                     if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_MS:
                         return
-                    if not (await self._try_round(stamp) or await self._outlasts_end()):
+                    if not (await self._try_round(stamp) or await self._keep_for_unread_work()):
                         return
-                    if self.is_left_alone and (self.saved.failure == Failure.GONE or self._is_alias):
+                    if self.is_left_without_move and (
+                        self.saved.failure == PlaceFailure.GONE or self._is_alias
+                    ):
                         return  # The folder was renamed, or both paths lead to one place.
             finally:
                 this_round.set()
-            await self._rest(stamp)
+            await self._wait_for_next_round(stamp)
 
     async def close(self) -> None:
         self._next_round.set()
         if self._place:
             await self._place.close()
 
-    async def read_letters(self) -> None:
+    async def probe_and_read_letters(self) -> None:
         """Try the place, and learn the team's members from it. Raises DomainError."""
         await (await self._open())[0].probe()
-        await self._list()
+        await self._refresh_listing()
         await self._read_letters()
 
-    async def begin(self) -> None:
+    async def end_trial(self) -> None:
         """End the trial. A sync client may still be bringing the packs of those who came earlier."""
         self.saved = await self._env.store.write(lambda db: save_mailbox(db, self.saved))
         storage, rounds = await self._open()
-        rounds.turn.wait(self._env.now(), REPOST_MS if any(one.cover for one in storage.entries) else 0)
+        rounds.turn.wait(self._env.now(), REPOST_MS if any(entry.cover for entry in storage.entries) else 0)
 
     async def retire(self) -> None:
         """Go on reading a place that the team has left, while another one is in use."""
-        await self._change(
+        await self._update_saved(
             replace(self.saved, is_replaced=True, left_at=self.saved.left_at or self._env.now())
         )
-        await self.unmark()
+        await self.clear_posted_marks()
         self.retry_now()
 
-    async def unmark(self) -> None:
+    async def clear_posted_marks(self) -> None:
         """Take back the marks "put into the mailbox"."""
-        for circle in [one.id for one in self.teams]:
-            if waiting := await self._env.store.read(partial(undelivered_ids, circle=circle)):
-                await self._env.store.write(partial(note_posted, sealed=waiting, is_posted=False))
+        for circle in [team.id for team in self.teams]:
+            if undelivered := await self._env.store.read(partial(undelivered_ids, circle=circle)):
+                await self._env.store.write(partial(note_posted, sealed=undelivered, is_posted=False))
 
-    async def fetch(self, held: StoredRecord) -> bool:
+    async def fetch_payload(self, stored: StoredRecord) -> bool:
         """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
         try:
-            if self._opened and not (self.saved.refusals or self._is_locked_out):
-                return await fetch_parts(self._env, self._opened[0], held)
+            if self._storage_and_rounds and not (self.saved.refusals or self._is_locked_out):
+                return await fetch_parts(self._env, self._storage_and_rounds[0], stored)
         except PlaceError as error:
-            if error.kind is Failure.LOGIN:
-                await self._count_refusal()
-                await self._note_health(error)
+            if error.kind is PlaceFailure.LOGIN:
+                await self._count_failed_login()
+                await self._record_health(error)
         return False
 
-    async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
+    async def accept_unread_work(self, circle: str, people: Collection[AuthorId]) -> None:
         await self.flush()
         async with self._lock:
             saved, store, unread = self.saved, self._env.store, UNREAD_WORK.of(self.saved.number)
             if not (self._is_locked_out or (saved.left_at and saved.problem)):
-                await (await self._open())[1].take_unread(self._around.people.view.teams[circle], people)
+                await (await self._open())[1].accept_unread_work(self._deps.people.view.teams[circle], people)
             elif await store.read(unread.get):
                 # The place may be lost for good. Otherwise its next round lists the work again.
                 await store.write(unread.remove)
                 message = f"some of that work cannot be fetched: {saved.problem}"
-                raise PlaceError(Failure.UNREACHABLE, message, "mend that, or accept again for the rest")
+                raise PlaceError(PlaceFailure.UNREACHABLE, message, "mend that, or accept again for the rest")
 
-    async def decide(self, guest: AuthorId, *, admits: bool) -> None:
+    async def decide_on_guest(self, guest: AuthorId, *, admits: bool) -> None:
         async with self._lock:
-            await (await self._open())[1].decide(self.teams[0], guest, admits=admits)
+            await (await self._open())[1].decide_on_guest(self.teams[0], guest, admits=admits)
         await self.flush()
 
     async def state(self) -> MailboxState:
-        saved, view = self.saved, self._around.people.view
+        saved, view = self.saved, self._deps.people.view
         if saved.left_at and self.team:
-            return replace(unused_state(view, self.team), moved=True)
-        pending = {person for _, some in await self._pending() for person in some.values()}
+            return replace(state_from_log(view, self.team), moved=True)
+        pending = {person for _, removals in await self._pending_removals() for person in removals.values()}
         state = replace(
-            unused_state(view, self.team) if self.team else MailboxState(saved.circle, saved.name),
+            state_from_log(view, self.team) if self.team else MailboxState(saved.circle, saved.name),
             address=saved.address,
             unconfirmed=self.is_unconfirmed,
             last_round=self._last_round,
@@ -308,86 +316,94 @@ class Mailbox:
             waits_until=self.waits_until or None,
             pending_removals=tuple(sorted(pending)),
             removal_vanished=bool(saved.removal_vanished and pending),
-            halted_by=tuple(sorted(self.found.halted_by)),
-            last_receipt=self.found.last_receipt,
+            halted_by=tuple(sorted(self.status.halted_by)),
+            last_receipt=self.status.last_receipt,
         )
-        if self._opened is None:
+        if self._storage_and_rounds is None:
             return state
-        storage, _ = self._opened
-        sizes = [one.size for one in storage.entries if not one.missing_since]
+        storage, _ = self._storage_and_rounds
+        sizes = [entry.size for entry in storage.entries if not entry.missing_since]
         if (team := self.team) and team.mailbox_move:
-            others, there = team.people - {view.me}, followers(team, storage.entries)
-            state = replace(state, followed=tuple(others & there), not_followed=tuple(others - there))
+            others, followed = team.people - {view.me}, followers(team, storage.entries)
+            state = replace(state, followed=tuple(others & followed), not_followed=tuple(others - followed))
         return replace(
             state,
             files=len(sizes),
             bytes=sum(sizes),
-            unreadable=len(storage.unreadable()),
-            held_back=await self._env.store.read(self._name_held_back),
+            unreadable=len(storage.unreadable_files()),
+            held_back=await self._env.store.read(self._describe_oversized),
         )
 
-    def _name_held_back(self, db: sqlite3.Connection) -> tuple[str, ...]:
+    def _describe_oversized(self, db: sqlite3.Connection) -> tuple[str, ...]:
         return tuple(
-            f'"{held.record.body.title}" {reasons[cid]}'
+            f'"{stored.record.body.title}" {reasons[cid]}'
             for team in self.teams
-            if (reasons := self.held_back(team.id))
+            if (reasons := self.oversized_records(team.id))
             for cid in sorted(undelivered_ids(db, team.id) & reasons.keys())[:MAX_LISTED]
-            if (held := sealed_in(db, cid)) and isinstance(held.record.body, Item)
+            if (stored := get_inner_record(db, cid)) and isinstance(stored.record.body, Item)
         )[:MAX_LISTED]
 
-    async def _rest(self, stamp: object) -> None:
+    async def _wait_for_next_round(self, stamp: object) -> None:
         """Wait a minute, or until the team has something new or work is due."""
         env = self._env
-        due = None if self.saved.problem or not self._opened else self.waits_until or self._opened[1].again_at
-        seconds = ROUND_SECONDS if due is None else min(ROUND_SECONDS, max(due - env.now(), 100) / 1000)
-        until = env.monotonic() + seconds
-        while not self._is_retry_requested.is_set() and await self._wake.wait(until - env.monotonic()):
-            await _wait(self._is_retry_requested, _GATHER_SECONDS)
-            if env.monotonic() >= until or await self._stamp() != stamp:
+        due_at = (
+            None
+            if self.saved.problem or not self._storage_and_rounds
+            else self.waits_until or self._storage_and_rounds[1].next_work_at
+        )
+        seconds = (
+            ROUND_INTERVAL_SECONDS
+            if due_at is None
+            else min(ROUND_INTERVAL_SECONDS, max(due_at - env.now(), 100) / 1000)
+        )
+        deadline = env.monotonic() + seconds
+        while not self._is_retry_requested.is_set() and await self._wakeup.wait(deadline - env.monotonic()):
+            await _wait_for_event(self._is_retry_requested, _DEBOUNCE_SECONDS)
+            if env.monotonic() >= deadline or await self._read_change_stamp() != stamp:
                 return
 
-    async def _outlasts_end(self) -> bool:
+    async def _keep_for_unread_work(self) -> bool:
         """Go on reading an ended mailbox while work waits there. The admin who ended it may not see that."""
-        waits = bool(await self.unread_work())
-        if waits and not self.saved.is_replaced:
+        has_unread_work = bool(await self.unread_work())
+        if has_unread_work and not self.saved.is_replaced:
             await self.retire()
-        return waits
+        return has_unread_work
 
     async def _try_round(self, stamp: object) -> bool:
         problem: DomainError | None
         try:
             storage, _ = await self._open()
             try:
-                goes_on = await self._round(stamp)
+                keeps_running = await self._run_round(stamp)
             finally:
-                await storage.save(self.saved.number)
-            problem, self._last_round = storage.problem(), self._env.now()
+                await storage.save_catalogue(self.saved.number)
+            problem, self._last_round = storage.find_problem(), self._env.now()
         except DomainError as error:
-            is_passing = not isinstance(error, PlaceError) or error.kind is Failure.UNREACHABLE
-            problem, goes_on = error, is_passing or not (self.team and self.team.mailbox == "")
+            is_transient = not isinstance(error, PlaceError) or error.kind is PlaceFailure.UNREACHABLE
+            problem, keeps_running = error, is_transient or not (self.team and self.team.mailbox == "")
         except Exception as error:
             log.failure("mailbox.fault", error)
-            problem, goes_on = (
+            problem, keeps_running = (
                 DomainError(ErrorCode.INTERNAL, "pkn has a fault", "report it with the log"),
                 True,
             )
-        if (found := replace(self.found)) != self._stored:
-            await self._env.store.write(partial(save_status, mailbox=self.saved.number, found=found))
-            self._stored = found
-        await self._note_health(problem)
-        await self._note_move()
-        return goes_on
+        if (status := replace(self.status)) != self._saved_status:
+            await self._env.store.write(partial(save_status, mailbox=self.saved.number, status=status))
+            self._saved_status = status
+        await self._record_health(problem)
+        await self._track_move()
+        return keeps_running
 
-    async def _note_health(self, problem: DomainError | None) -> None:
+    async def _record_health(self, problem: DomainError | None) -> None:
         saved, now = self.saved, self._env.now()
         if problem is None:
-            await self._change(replace(saved, failing_since=0, failure="", problem="", advice=""))
+            await self._update_saved(replace(saved, failing_since=0, failure="", problem="", advice=""))
             return
         if not saved.problem:
             log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)
         kind = problem.kind.value if isinstance(problem, PlaceError) else ""
         since = min(saved.failing_since or now, now)
-        await self._change(
+        await self._update_saved(
             replace(
                 saved,
                 failing_since=since,
@@ -396,130 +412,138 @@ class Mailbox:
                 advice=str(problem.hint or ""),
             )
         )
-        if kind == Failure.GONE and not saved.left_at:
-            await self.unmark()
+        if kind == PlaceFailure.GONE and not saved.left_at:
+            await self.clear_posted_marks()
 
-    async def _note_move(self) -> None:
-        if not self.is_left:
-            await self._change(replace(self.saved, move=self.team.mailbox_move if self.team else None))
+    async def _track_move(self) -> None:
+        if not self.is_former_place:
+            await self._update_saved(replace(self.saved, move=self.team.mailbox_move if self.team else None))
             if self.is_unconfirmed:
-                await self.unmark()
+                await self.clear_posted_marks()
             elif self.team:
-                await self._change(replace(self.saved, confirmed=self.team.mailbox_update))
+                await self._update_saved(replace(self.saved, confirmed=self.team.mailbox_update))
         elif not self.saved.left_at:
-            await self._change(replace(self.saved, left_at=self._env.now()))
-            await self.unmark()
+            await self._update_saved(replace(self.saved, left_at=self._env.now()))
+            await self.clear_posted_marks()
 
-    async def _round(self, stamp: object) -> bool:
+    async def _run_round(self, stamp: object) -> bool:
         (storage, rounds), began = await self._open(), self._env.now()
-        planned, self._planned = self._planned, (None, 0)
-        await self._list()
+        last_idle, self._last_idle_round = self._last_idle_round, (None, 0)
+        await self._refresh_listing()
         # Only the age of files can make work then, and that needs no haste.
-        if not storage.catalogue.changed and stamp == planned[0] and is_within(planned[1], HOUR_MS, began):
-            self._planned = planned
+        if (
+            not storage.catalogue.changed
+            and stamp == last_idle[0]
+            and is_within(last_idle[1], HOUR_MS, began)
+        ):
+            self._last_idle_round = last_idle
             return True
-        rounds.again_at = None
-        await storage.check_own()
+        rounds.next_work_at = None
+        await storage.check_own_files()
         await self._read_letters()
         if self.waits_until:
             return True
         if self.saved.invitation:
-            if await knock(self._around, storage, self.saved):
+            if await join_or_knock(self._deps, storage, self.saved):
                 return True
-            if self.saved.circle not in self._around.people.view.circles:
+            if self.saved.circle not in self._deps.people.view.circles:
                 return False
-            await self._change(replace(self.saved, invitation=None))
+            await self._update_saved(replace(self.saved, invitation=None))
         if self.team is None or self.team.mailbox is None:
             return True
         teams = self.teams
-        await rounds.run(teams, self.saved, began=began, is_left=self.is_left)
+        await rounds.run(teams, self.saved, began=began, is_former_place=self.is_former_place)
         if not teams[0].mailbox:
             return False
-        retries = any(one.failed and one.status is not FileStatus.RUINED for one in storage.entries)
-        if not (rounds.again_at or storage.catalogue.changed or retries):
-            self._planned = stamp, began
+        has_retries = any(entry.failed and entry.status is not FileStatus.RUINED for entry in storage.entries)
+        if not (rounds.next_work_at or storage.catalogue.changed or has_retries):
+            self._last_idle_round = stamp, began
         return True
 
-    async def _log_in(self, storage: Storage) -> list[CatalogueEntry]:
+    async def _log_in_and_list(self, storage: MailboxStorage) -> list[CatalogueEntry]:
         """List the place, which alone judges a password: a server may refuse an upload in the same words."""
-        async with self._account[0]._listing:
+        async with self._same_account_boxes[0]._listing_lock:
             if self._is_locked_out:
-                raise denied(self.saved.address, is_login=True)
+                raise denied_error(self.saved.address, is_login=True)
             try:
-                lost = await storage.relist()
+                lost = await storage.refresh_listing()
             except PlaceError as error:
-                if error.kind is Failure.LOGIN:
-                    await self._count_refusal()
+                if error.kind is PlaceFailure.LOGIN:
+                    await self._count_failed_login()
                 raise
-            await self._change(replace(self.saved, refusals=0))
-            for one in self._account:
-                one.found.is_login_good = bool(one.saved.refusals)
+            await self._update_saved(replace(self.saved, refusals=0))
+            for box in self._same_account_boxes:
+                box.status.is_login_good = bool(box.saved.refusals)
         return lost
 
-    async def _count_refusal(self) -> None:
-        await self._change(replace(self.saved, refusals=self.saved.refusals + 1, refused_at=self._env.now()))
+    async def _count_failed_login(self) -> None:
+        await self._update_saved(
+            replace(self.saved, refusals=self.saved.refusals + 1, refused_at=self._env.now())
+        )
 
-    async def _list(self) -> None:
+    async def _refresh_listing(self) -> None:
         storage, _ = await self._open()
-        lost = await self._log_in(storage)
+        lost = await self._log_in_and_list(storage)
         if lost or self.saved.removal_vanished:
-            pending, device = await self._pending(), self._env.keys.device
+            pending, device = await self._pending_removals(), self._env.keys.device
             has_vanished = any(
                 self.saved.removal_vanished
                 or has_lost_letter(team.log, device, removal, lost, storage.entries)
                 for team, removals in pending
                 for removal in removals
             )
-            await self._change(replace(self.saved, removal_vanished=has_vanished))
+            await self._update_saved(replace(self.saved, removal_vanished=has_vanished))
 
     async def _read_letters(self) -> None:
         storage, _ = await self._open()
-        self.waits_until = await LetterReader(self._around, storage, self._find_team).read()
+        self.waits_until = await LetterReader(self._deps, storage, self._find_team).read()
         if self.saved.name and self.saved.circle and not self.waits_until:
-            await take_part(self._around, storage, self.saved.circle)
+            await enter_named_team(self._deps, storage, self.saved.circle)
             if self.team:
-                await self._change(replace(self.saved, name=""))
+                await self._update_saved(replace(self.saved, name=""))
                 # A continuation's letters give their records once it is followed.
                 await self._read_letters()
 
-    async def _find_team(self, letters: Sequence[Opened]) -> str | None:
+    async def _find_team(self, letters: Sequence[OpenedLetter]) -> str | None:
         if self.saved.circle is None:
-            view = self._around.people.view
+            view = self._deps.people.view
             circle = find_team(self.saved, [*view.circles, *view.teams], letters, view.me)
-            await self._change(replace(self.saved, circle=circle))
+            await self._update_saved(replace(self.saved, circle=circle))
         return self.saved.circle
 
-    async def _change(self, saved: SavedMailbox) -> None:
+    async def _update_saved(self, saved: SavedMailbox) -> None:
         before, self.saved = self.saved, saved
         if saved != before and saved.number:
             await self._env.store.write(lambda db: save_mailbox(db, saved))
 
-    async def _pending(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
+    async def _pending_removals(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
         me, teams = self._env.keys.author, self.teams
-        return await self._env.store.read(lambda db: [(one, pending_removals(db, me, one)) for one in teams])
+        return await self._env.store.read(
+            lambda db: [(team, pending_removals(db, me, team)) for team in teams]
+        )
 
-    async def _stamp(self) -> object:
+    async def _read_change_stamp(self) -> object:
         store, teams = self._env.store, self.teams
         return (
             store.changes.count(Topic.PEOPLE),
             store.pause.rollback,
-            await store.read(lambda db: read_stamp(db, teams)),
+            await store.read(lambda db: read_change_stamp(db, teams)),
         )
 
-    async def _open(self) -> tuple[Storage, Rounds]:
-        if self._opened is None:
+    async def _open(self) -> tuple[MailboxStorage, RoundRunner]:
+        if self._storage_and_rounds is None:
             env, saved = self._env, self.saved
             if self._place is None:
-                login = await asyncio.to_thread(read_login, self._around.keys_folder, saved.address)
-                self._place = open_place(saved.address, login, env, self._around.config)
+                login = await asyncio.to_thread(read_login, self._deps.keys_folder, saved.address)
+                self._place = open_place(saved.address, login, env, self._deps.config)
             entries = await env.store.read(lambda db: read_entries(db, saved.number))
             record = await env.store.read(lambda db: device_block(db, env.keys.device))
-            storage = Storage(env, self._place, Catalogue(entries), record or b"")
-            self._opened = storage, Rounds(self._around, storage, self.found)
-        return self._opened
+            storage = MailboxStorage(env, self._place, Catalogue(entries), record or b"")
+            self._storage_and_rounds = storage, RoundRunner(self._deps, storage, self.status)
+        return self._storage_and_rounds
 
 
-async def _wait(event: asyncio.Event, seconds: float) -> None:
+async def _wait_for_event(event: asyncio.Event, seconds: float) -> None:
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await event.wait()

@@ -14,23 +14,23 @@ from pkn_protocol.mailbox.catalogue import CatalogueEntry, Contents, FileStatus
 from pkn_protocol.mailbox.files import Cover, FileKind, Lock
 from pknd.storage.store.social.mailboxes import saved_entries
 
-_PLAIN = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
+_PLAIN_FIELDS = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
 
 
 def encode_entry(entry: CatalogueEntry) -> bytes:
     contents = entry.contents
-    bare = list(contents.records - contents.filled)
+    without_payload = list(contents.records - contents.filled)
     return cbor2.dumps(
         [
             entry.kind.value,
             entry.status.value,
-            [getattr(entry, name) for name in _PLAIN],
+            [getattr(entry, name) for name in _PLAIN_FIELDS],
             entry.lock and astuple(entry.lock),
             entry.cover and astuple(entry.cover),
             entry.message and write_message(entry.message),
             [
                 contents.epoch,
-                bare,
+                without_payload,
                 list(contents.filled),
                 contents.gone,
                 contents.erased,
@@ -41,16 +41,24 @@ def encode_entry(entry: CatalogueEntry) -> bytes:
 
 
 def read_entries(db: sqlite3.Connection, mailbox: int) -> Iterable[CatalogueEntry]:
-    found = []
+    entries = []
     for name, data in saved_entries(db, mailbox):
         # The file of a damaged entry is fetched again.
         with suppress(ValueError, TypeError, cbor2.CBORError):
-            found.append(_decode_entry(name, data))
-    return found
+            entries.append(_decode_entry(name, data))
+    return entries
 
 
 def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
-    kind, status, plain, lock, cover, message, (epoch, bare, filled, gone, erased, parts) = cbor2.loads(data)
+    (
+        kind,
+        status,
+        plain_values,
+        lock,
+        cover,
+        message,
+        (epoch, without_payload, with_payload, gone, erased, parts),
+    ) = cbor2.loads(data)
     if cover:
         secret, author, device, time, heads, replaces, digest = cover
         cover = Cover(secret, author, device, time, tuple(heads), tuple(replaces), digest)
@@ -61,6 +69,13 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
         lock=lock and Lock(lock[0], tuple(lock[1])),
         cover=cover,
         message=message and read_message(FileKind(kind), cover, [message]),
-        contents=Contents(epoch, frozenset(bare + filled), frozenset(filled), gone, erased, tuple(parts)),
-        **dict(zip(_PLAIN, plain, strict=True)),
+        contents=Contents(
+            epoch,
+            frozenset(without_payload + with_payload),
+            frozenset(with_payload),
+            gone,
+            erased,
+            tuple(parts),
+        ),
+        **dict(zip(_PLAIN_FIELDS, plain_values, strict=True)),
     )

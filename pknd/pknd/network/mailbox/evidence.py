@@ -24,7 +24,7 @@ from pknd.storage.store.social.disputes import note_refuser, refusers
 from pknd.storage.store.social.peers import heard
 
 
-def note_members(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None:
+def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None:
     team, files, versions = shelf.here.team, witnesses(shelf), agents(shelf)
     for (author, device), time in last_heard(files).items():
         heard(db, device, author, time, versions.get(device))
@@ -33,24 +33,24 @@ def note_members(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None
         if not time <= compared_at(db, team.id) <= env.now() and is_informed(db, env, team, author):
             note_compared(db, team.id, min(time, env.now()))
     if pending := pending_removals(db, shelf.here.me, team):
-        known = team.log.between((), {head for one in files for head in one.cover.heads})
-        note_confirmed(db, pending.keys() & {one.id for one in known})
-    before = refusers(db, team.id)
+        known_changes = team.log.between((), {head for file in files for head in file.cover.heads})
+        note_confirmed(db, pending.keys() & {change.id for change in known_changes})
+    known_refusers = refusers(db, team.id)
     for person, refuses in refusing_members(shelf).items():
-        if refuses != (person in before):
+        if refuses != (person in known_refusers):
             note_refuser(db, team.id, person, refuses=refuses)
 
 
-async def note_deliveries(env: Environment, shelf: Shelf, *, is_confirmed: bool) -> None:
-    if not (waiting := await env.store.read(lambda db: undelivered_ids(db, shelf.here.team.id))):
+async def record_deliveries(env: Environment, shelf: Shelf, *, is_confirmed: bool) -> None:
+    if not (undelivered := await env.store.read(lambda db: undelivered_ids(db, shelf.here.team.id))):
         return
-    stored, delivered = await asyncio.to_thread(lambda: (stored_records(shelf), delivered_records(shelf)))
+    posted, delivered = await asyncio.to_thread(lambda: (stored_records(shelf), delivered_records(shelf)))
     if not is_confirmed:
-        stored = set()
+        posted = set()
 
     def work(db: sqlite3.Connection) -> None:
-        note_posted(db, waiting & stored)
-        note_posted(db, waiting - stored, is_posted=False)
-        note_delivered(db, waiting & delivered)
+        note_posted(db, undelivered & posted)
+        note_posted(db, undelivered - posted, is_posted=False)
+        note_delivered(db, undelivered & delivered)
 
     await env.store.write(work)

@@ -18,34 +18,34 @@ from pkn_protocol.records.payload import decode_manifest, stored_size
 from pkn_protocol.records.walk import PayloadWalk
 from pknd.network.contents.awaited_contents import AwaitedContents
 from pknd.network.mailbox.local_state import payload_of
-from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.storage import MailboxStorage
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import StoredRecord, get_row
 
 
-def sealed_in(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
+def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
     row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
     return get_row(db, row[0]) if row else None
 
 
-async def post_parts(env: Environment, storage: Storage, shelf: Shelf, sealed: Cid) -> bool:
+async def post_parts(env: Environment, storage: MailboxStorage, shelf: Shelf, sealed: Cid) -> bool:
     """Write the needed parts of a record's payload. Return False if the store cannot read it."""
-    circle, held = shelf.here.team.id, await env.store.read(partial(sealed_in, sealed=sealed))
-    if held is None or (payload := payload_of(held.record)) is None:
+    circle, stored = shelf.here.team.id, await env.store.read(partial(get_inner_record, sealed=sealed))
+    if stored is None or (payload := payload_of(stored.record)) is None:
         return False
 
     def seal(db: sqlite3.Connection, number: int) -> bytes | None:
-        read = partial(get_block, db, env.store.files)
-        if (manifest := read(payload.cid)) is None:
+        read_block = partial(get_block, db, env.store.files)
+        if (manifest := read_block(payload.cid)) is None:
             return None
         chunks = decode_manifest(
             manifest, stored=stored_size(payload.size, sealed=bool(payload.key)), level=1
         )
-        cids = [payload.cid, *(one.cid for one in chunks)][number * PART_BLOCKS :][:PART_BLOCKS]
+        cids = [payload.cid, *(chunk.cid for chunk in chunks)][number * PART_BLOCKS :][:PART_BLOCKS]
         try:
-            blocks = list(filter(None, map(read, cids)))
+            blocks = list(filter(None, map(read_block, cids)))
         except OriginalChanged:
             return None
         return seal_part(circle, payload, number, blocks) if len(blocks) == len(cids) else None
@@ -61,29 +61,37 @@ async def post_parts(env: Environment, storage: Storage, shelf: Shelf, sealed: C
     return True
 
 
-async def fetch_parts(env: Environment, storage: Storage, held: StoredRecord) -> bool:
+async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredRecord) -> bool:
     """Fetch an item's payload, if all its parts are listed. Return whether it is here now."""
-    circle, payload, known = held.record.audience or "", payload_of(held.record), storage.catalogue.entries
+    circle, payload, listed = (
+        stored.record.audience or "",
+        payload_of(stored.record),
+        storage.catalogue.entries,
+    )
     names = part_names(circle, payload) if payload else ()
-    if not (payload and names and all(one in known and known[one].is_readable(env.now()) for one in names)):
+    if not (
+        payload and names and all(name in listed and listed[name].is_readable(env.now()) for name in names)
+    ):
         return False
     awaited, walk, complete = AwaitedContents(env), PayloadWalk(payload), list[int]()
-    entries = [known[name] for name in names]
-    await awaited.expect([held.record.id])
+    entries = [listed[name] for name in names]
+    await awaited.expect([stored.record.id])
     for number, entry in enumerate(entries):
         if (data := await storage.fetch(entry)) is None:
             return False
         try:
-            sections = await asyncio.to_thread(_verified, circle, payload, walk, number, data)
+            sections = await asyncio.to_thread(_open_and_verify_part, circle, payload, walk, number, data)
         except ValueError:
             storage.catalogue.put(entry.as_damaged(env.now()))
             return False
         storage.catalogue.put(replace(entry, status=FileStatus.OPEN, failed=0))
-        complete, _ = await awaited.take(sections, has_room=True)
+        complete, _ = await awaited.store_blocks(sections, has_room=True)
     return bool(complete)
 
 
-def _verified(circle: str, payload: Payload, walk: PayloadWalk, number: int, data: bytes) -> list[Section]:
+def _open_and_verify_part(
+    circle: str, payload: Payload, walk: PayloadWalk, number: int, data: bytes
+) -> list[Section]:
     blocks = open_part(circle, payload, number, data)
     sections = [Section(walk.receive(block).cid, block, 0) for block in blocks if walk.wanted]
     if walk.wanted and len(sections) < PART_BLOCKS:

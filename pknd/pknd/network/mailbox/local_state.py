@@ -31,19 +31,21 @@ _MAX_RECORDS_PER_KIND = 64
 
 def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
     """List a team, then its sections."""
-    teams = (one for one in view.teams.values() if circle and circle in (one.id, one.follows))
-    return sorted(teams, key=lambda one: one.id != circle)
+    teams = (team for team in view.teams.values() if circle and circle in (team.id, team.follows))
+    return sorted(teams, key=lambda team: team.id != circle)
 
 
-def read_membership(db: sqlite3.Connection, around: MailboxDependencies, known: Team) -> MailboxLocalState:
+def read_membership(
+    db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team
+) -> MailboxLocalState:
     """Read enough to tell sound files from void ones, and to take packs."""
-    env, team = around.env, team_of(db, known.id) or known
+    env, team = deps.env, team_of(db, cached_team.id) or cached_team
     me, now = env.keys.author, env.now()
-    deciding = db.execute(
+    record_stamp = db.execute(
         "SELECT count(*), max(rowid) FROM record WHERE kind IN ('device', 'retraction', 'drop', 'departure')"
     ).fetchone()
     # Each day, since a record may have been dated ahead, or have found no room.
-    facts = repr((deciding, now // DAY_MS, sorted(around.people.view.blocked))).encode()
+    facts = repr((record_stamp, now // DAY_MS, sorted(deps.people.view.blocked))).encode()
     return MailboxLocalState(
         team,
         me,
@@ -57,34 +59,36 @@ def read_membership(db: sqlite3.Connection, around: MailboxDependencies, known: 
 
 
 def read_local_state(
-    db: sqlite3.Connection, around: MailboxDependencies, known: Team, unreadable: Collection[Cid]
+    db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team, unreadable: Collection[Cid]
 ) -> MailboxLocalState:
     """`unreadable` are the records whose payload the store has claimed in vain."""
-    here = read_membership(db, around, known)
-    team, everybody = here.team, sorted(here.team.people | here.team.former)
+    local_state = read_membership(db, deps, cached_team)
+    team, everybody = local_state.team, sorted(local_state.team.people | local_state.team.former)
     has_left = choices_of_circles(db).get(team.id) is False
     return replace(
-        here,
-        held=dict(_holdings(db, here, unreadable)),
-        devices={one: devices_of(db, one) for one in everybody},
+        local_state,
+        held=dict(_read_stored_records(db, local_state, unreadable)),
+        devices={person: devices_of(db, person) for person in everybody},
         arrivals=arrivals_of(db, team.id),
-        records=tuple(cid for one in everybody for cid in _standing_records(db, one)),
+        records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
         refused=tuple(
-            one.remover for one in refusals(db) if one.circle == team.id and one.people & team.people
+            refusal.remover
+            for refusal in refusals(db)
+            if refusal.circle == team.id and refusal.people & team.people
         ),
-        is_leaving=has_left and TeamMembership(team).is_leaving_due(db, here.me),
-        is_paused=around.env.store.pause.is_on,
-        without_keys={one for one in team.people if not around.people.may_get_key(team.id, one)},
+        is_leaving=has_left and TeamMembership(team).is_leaving_due(db, local_state.me),
+        is_paused=deps.env.store.pause.is_on,
+        without_keys={person for person in team.people if not deps.people.may_get_key(team.id, person)},
     )
 
 
-def read_stamp(db: sqlite3.Connection, teams: Collection[Team]) -> object:
+def read_change_stamp(db: sqlite3.Connection, teams: Collection[Team]) -> object:
     """Read a small value that changes with the teams' logs, records and payloads."""
     query = "SELECT value FROM period_sum WHERE scope = ? ORDER BY author, period"
-    stored = [team_of(db, one.id) or one for one in teams]
-    sums = [value for team in stored for tag in team.epochs for (value,) in db.execute(query, (tag,))]
+    stored_teams = [team_of(db, team.id) or team for team in teams]
+    sums = [value for team in stored_teams for tag in team.epochs for (value,) in db.execute(query, (tag,))]
     missing = db.execute("SELECT count(*) FROM payload WHERE NOT complete").fetchone()
-    return derive(b"sums", *sums), missing, [one.log.heads for one in stored]
+    return derive(b"sums", *sums), missing, [team.log.heads for team in stored_teams]
 
 
 def epoch_secrets(db: sqlite3.Connection, team: Team) -> dict[bytes, bytes]:
@@ -95,33 +99,33 @@ def payload_of(record: Record) -> Payload | None:
     return record.body.payload if isinstance(record.body, Item) else None
 
 
-def _holdings(
-    db: sqlite3.Connection, here: MailboxLocalState, unreadable: Collection[Cid]
+def _read_stored_records(
+    db: sqlite3.Connection, local_state: MailboxLocalState, unreadable: Collection[Cid]
 ) -> Iterator[tuple[Cid, Holding]]:
-    for tag in here.team.epochs:
+    for tag in local_state.team.epochs:
         rows = db.execute(
             "SELECT id, length(block), author = ?2, size, complete,"
             " iif(size > ?3, (SELECT block FROM record WHERE rowid = sealed.inner), NULL)"
             " FROM record AS sealed LEFT JOIN payload ON payload.record = sealed.inner"
             " WHERE wire AND scope = ?1 AND +kind = 'sealed' AND (expires IS NULL OR expires > ?4)"
             " ORDER BY +time",
-            (tag, here.me, SEALED_CHUNK_BYTES, here.now),
+            (tag, local_state.me, SEALED_CHUNK_BYTES, local_state.now),
         )
-        for cid, length, is_own, size, complete, large in rows:
-            is_here = None if size is None else bool(complete) and cid not in unreadable
-            if large and (payload := payload_of(decoded(large))):
-                yield cid, Holding(tag, length, is_own, is_here, part_names(here.team.id, payload))
+        for cid, length, is_own, size, complete, large_item_block in rows:
+            has_payload = None if size is None else bool(complete) and cid not in unreadable
+            if large_item_block and (payload := payload_of(decoded(large_item_block))):
+                yield cid, Holding(tag, length, is_own, has_payload, part_names(local_state.team.id, payload))
             else:
-                yield cid, Holding(tag, length + (size if is_here else 0), is_own, is_here)
+                yield cid, Holding(tag, length + (size if has_payload else 0), is_own, has_payload)
 
 
-def _standing_records(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:
-    found = []
-    for rows in (
+def _identity_record_ids(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:
+    record_ids = []
+    for source in (
         "device AS said JOIN record ON id = said.record",
         "device_retraction AS said JOIN record ON record.rowid = said.record",
     ):
-        query = f"SELECT id FROM {rows} WHERE said.author = ? ORDER BY record.time DESC, id LIMIT ?"  # noqa: S608
-        found += [cid for (cid,) in db.execute(query, (person, _MAX_RECORDS_PER_KIND))]
+        query = f"SELECT id FROM {source} WHERE said.author = ? ORDER BY record.time DESC, id LIMIT ?"  # noqa: S608
+        record_ids += [cid for (cid,) in db.execute(query, (person, _MAX_RECORDS_PER_KIND))]
     profile = current(db, person, "profile")
-    return [*found, profile.record.id] if profile else found
+    return [*record_ids, profile.record.id] if profile else record_ids

@@ -25,9 +25,9 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES, stored_size
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.local_state import epoch_secrets, payload_of, read_membership
-from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.state import MailboxDependencies
-from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.storage import MailboxStorage
 from pknd.storage.store.contents.blocks import get_block, put_payloads
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.ingest import scope_of
@@ -36,11 +36,11 @@ from pknd.storage.store.records.refusals import retracted
 from pknd.storage.store.rows import parts, select_found
 from pknd.storage.store.social.teams import team_of
 
-_AT_ONCE = 4
+_MAX_CONCURRENT_READS = 4
 """Packs that are read side by side, to hide a server's delay and to use a second core."""
 
 
-class Unread(NamedTuple):
+class UnreadRecord(NamedTuple):
     """Only a new item has a `title`: that of a held one may be erased."""
 
     author: AuthorId
@@ -49,155 +49,186 @@ class Unread(NamedTuple):
     title: str
 
 
-class _Opened(NamedTuple):
-    here: MailboxLocalState
+class _OpenedPack(NamedTuple):
+    local_state: MailboxLocalState
     cover: Cover
     key: EpochKey
     records: Mapping[Cid, tuple[bytes, bytes]]
-    gone: Mapping[Cid, Cid]
+    erasures: Mapping[Cid, Cid]
 
 
 class Packs:
     """The packs of a team and its sections during one round."""
 
     def __init__(
-        self, db: sqlite3.Connection, around: MailboxDependencies, storage: Storage, teams: Iterable[Team]
+        self,
+        db: sqlite3.Connection,
+        deps: MailboxDependencies,
+        storage: MailboxStorage,
+        teams: Iterable[Team],
     ) -> None:
-        self._around, self._store, self._storage = around, around.env.store, storage
-        heres = [read_membership(db, around, team) for team in teams]
-        self._covers = {
-            one: here for here in heres for one in cover_secrets([here.team]) if one in here.team.log
+        self._deps, self._store, self._storage = deps, deps.env.store, storage
+        local_states = [read_membership(db, deps, team) for team in teams]
+        self._states_by_cover_secret = {
+            secret: local_state
+            for local_state in local_states
+            for secret in cover_secrets([local_state.team])
+            if secret in local_state.team.log
         }
-        self._secrets = {here.team.id: epoch_secrets(db, here.team) for here in heres}
+        self._epoch_secrets = {
+            local_state.team.id: epoch_secrets(db, local_state.team) for local_state in local_states
+        }
 
     async def read_new(self) -> None:
-        keys = [secret for some in self._secrets.values() for secret in some.values()]
-        await self.read(await self._storage.find_unopened([FileKind.PACK], self._covers, keys))
+        keys = [secret for team_secrets in self._epoch_secrets.values() for secret in team_secrets.values()]
+        await self.read(
+            await self._storage.find_unopened([FileKind.PACK], self._states_by_cover_secret, keys)
+        )
 
     async def read(self, entries: Sequence[CatalogueEntry]) -> None:
         small, large = (
-            [one for one in entries if (one.size > PACK_BYTES // 2) is kind] for kind in (False, True)
+            [entry for entry in entries if (entry.size > PACK_BYTES // 2) is is_large]
+            for is_large in (False, True)
         )
-        for some in (*parts(small, _AT_ONCE), *parts(large, 1)):
-            for result in await asyncio.gather(*map(self._read, some), return_exceptions=True):
+        for batch in (*parts(small, _MAX_CONCURRENT_READS), *parts(large, 1)):
+            for result in await asyncio.gather(*map(self._read_pack, batch), return_exceptions=True):
                 if result is not None:
                     raise result
 
-    async def take_unread(self, entry: CatalogueEntry, authors: Collection[AuthorId]) -> None:
+    async def accept_unread_work(self, entry: CatalogueEntry, authors: Collection[AuthorId]) -> None:
         """Take the records of some former members from a void pack. Raises PlaceError."""
-        if not (found := await self._storage.open(entry, self._open)):
+        if not (opened := await self._storage.open(entry, self._open_pack)):
             raise PlaceError(
-                Failure.UNREACHABLE, f"the mailbox's file {entry.name} cannot be read", "try again later"
+                PlaceFailure.UNREACHABLE, f"the mailbox's file {entry.name} cannot be read", "try again later"
             )
-        await self._take(found[1], authors)
+        await self._store_pack(opened[1], authors)
 
-    async def list_unread(self, entry: CatalogueEntry) -> dict[Cid, Unread] | None:
+    async def list_unread(self, entry: CatalogueEntry) -> dict[Cid, UnreadRecord] | None:
         """Describe the records of a pack that are not held; None if it cannot be fetched now."""
-        if not (found := await self._storage.open(entry, self._open)):
+        if not (opened := await self._storage.open(entry, self._open_pack)):
             return None
-        _, _, absent = await self._store.read(partial(_sift, pack=found[1]))
+        _, _, absent = await self._store.read(partial(_classify_records, pack=opened[1]))
         return {
-            outer.id: Unread(
-                one.author,
-                one.kind,
-                one.item_id,
-                one.body.title if isinstance(one.body, Item) and not one.item else "",
+            outer.id: UnreadRecord(
+                inner.author,
+                inner.kind,
+                inner.item_id,
+                inner.body.title if isinstance(inner.body, Item) and not inner.item else "",
             )
-            for outer, one in absent
+            for outer, inner in absent
         }
 
-    async def write(self, here: MailboxLocalState, plan: PackPlan, unreadable: set[Cid]) -> None:
+    async def write(self, local_state: MailboxLocalState, plan: PackPlan, unreadable: set[Cid]) -> None:
         """Write a pack, unless one that it replaces cannot be fetched now."""
-        storage, wanted = self._storage, set(plan.records)
-        old = [storage.catalogue.entries[name] for name in plan.replaces]
+        storage, planned_ids = self._storage, set(plan.records)
+        replaced = [storage.catalogue.entries[name] for name in plan.replaces]
         # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
-        filled = {cid for one in old for cid in one.contents.filled}
-        filled.update(one for one in wanted if not old and here.held[one].is_here)
+        with_payload = {cid for old_entry in replaced for cid in old_entry.contents.filled}
+        with_payload.update(cid for cid in planned_ids if not replaced and local_state.held[cid].is_here)
         # A replaced pack could name a record of another epoch.
-        held = [one for one in plan.records if one in here.held and here.held[one].epoch == plan.epoch]
-        records = await self._store.read(lambda db: self._collect(db, held, filled, unreadable))
-        for entry in old:
-            empty = {cid for cid, (_, content) in records.items() if not content}
-            if lacking := (entry.contents.records & wanted).difference(records) | (
-                entry.contents.filled & empty
+        stored_ids = [
+            cid
+            for cid in plan.records
+            if cid in local_state.held and local_state.held[cid].epoch == plan.epoch
+        ]
+        records = await self._store.read(
+            lambda db: self._load_records(db, stored_ids, with_payload, unreadable)
+        )
+        for entry in replaced:
+            without_payload = {cid for cid, (_, content) in records.items() if not content}
+            if missing := (entry.contents.records & planned_ids).difference(records) | (
+                entry.contents.filled & without_payload
             ):
-                if not (found := await storage.open(entry, self._open)):
+                if not (opened := await storage.open(entry, self._open_pack)):
                     return
-                records |= {cid: found[1].records[cid] for cid in lacking}
+                records |= {cid: opened[1].records[cid] for cid in missing}
         team, secrets = await self._store.read(
-            lambda db: (team_of(db, here.team.id), epoch_secrets(db, here.team))
+            lambda db: (team_of(db, local_state.team.id), epoch_secrets(db, local_state.team))
         )
         # A removal may have come during a long round.
-        if team is None or (tag := team.writing_tag) != here.team.writing_tag or tag is None:
+        if team is None or (tag := team.writing_tag) != local_state.team.writing_tag or tag is None:
             return
-        cover, body = here.make_cover(plan.replaces), write_pack(Pack(list(records.values()), plan.gone))
+        cover, body = (
+            local_state.make_cover(plan.replaces),
+            write_pack(Pack(list(records.values()), plan.gone)),
+        )
         seal = partial(seal_file, FileKind.PACK, cover, body, secrets=(secrets[plan.epoch], secrets[tag]))
         entry = await storage.write(FileKind.PACK, cover, seal)
-        storage.catalogue.put(replace(entry, contents=_contents(plan.epoch, records, plan.gone)))
+        storage.catalogue.put(replace(entry, contents=_build_contents(plan.epoch, records, plan.gone)))
 
-    def _open(self, envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, _Opened | None]:
-        if (secret := envelope.lock.cover_secret(self._covers)) is None:
+    def _open_pack(
+        self, envelope: SealedFile, entry: CatalogueEntry
+    ) -> tuple[CatalogueEntry, _OpenedPack | None]:
+        if (secret := envelope.lock.cover_secret(self._states_by_cover_secret)) is None:
             return replace(entry, cover=None), None
-        here, cover = self._covers[secret], envelope.open_cover(secret)
+        local_state, cover = self._states_by_cover_secret[secret], envelope.open_cover(secret)
         entry = replace(entry, cover=cover)
-        if (secrets := envelope.lock.body_secrets(self._secrets[here.team.id].values())) is None:
+        if (secrets := envelope.lock.body_secrets(self._epoch_secrets[local_state.team.id].values())) is None:
             return entry, None
         pack = read_pack(envelope.open_body(cover, secrets))
-        records = {dag_cbor_cid(one[0]): one for one in pack.records}
-        return entry, _Opened(here, cover, EpochKey(secrets[0]), records, pack.gone)
+        records = {dag_cbor_cid(pair[0]): pair for pair in pack.records}
+        return entry, _OpenedPack(local_state, cover, EpochKey(secrets[0]), records, pack.gone)
 
-    async def _read(self, entry: CatalogueEntry) -> None:
-        if not (found := await self._storage.open(entry, self._open)):
+    async def _read_pack(self, entry: CatalogueEntry) -> None:
+        if not (opened := await self._storage.open(entry, self._open_pack)):
             return
-        entry, pack = found
-        if may_take(pack.here, pack.cover):
-            await self._take(pack, pack.here.team.people | pack.here.team.former)
-        elif pack.here.is_member and pack.here.takes_part:
-            await self._take_payloads(pack)
-        records, lacking, absent = await self._store.read(partial(_sift, pack=pack))
-        contents = _contents(pack.key.tag, records, pack.gone)
+        entry, pack = opened
+        if may_take(pack.local_state, pack.cover):
+            await self._store_pack(pack, pack.local_state.team.people | pack.local_state.team.former)
+        elif pack.local_state.is_member and pack.local_state.takes_part:
+            await self._store_payloads(pack)
+        records, incomplete, absent = await self._store.read(partial(_classify_records, pack=pack))
+        contents = _build_contents(pack.key.tag, records, pack.erasures)
         if absent:
-            erased = await self._store.write(partial(_find_erased, team=pack.here.team, records=absent))
+            erased = await self._store.write(
+                partial(_find_erased, team=pack.local_state.team, records=absent)
+            )
             payloads = [
                 payload for outer, inner in absent if outer.id in erased and (payload := payload_of(inner))
             ]
-            names = tuple(name for one in payloads for name in part_names(pack.here.team.id, one))
+            names = tuple(
+                name
+                for erased_payload in payloads
+                for name in part_names(pack.local_state.team.id, erased_payload)
+            )
             contents = replace(contents, erased=erased, erased_parts=names)
-        basis = pack_basis(pack.here, pack.cover, lacking)
+        basis = pack_basis(pack.local_state, pack.cover, incomplete)
         self._storage.catalogue.put(replace(entry, contents=contents, basis=basis))
 
-    async def _take(self, pack: _Opened, authors: Collection[AuthorId]) -> None:
-        def belongs(outer: Record, inner: Record | None) -> bool:
+    async def _store_pack(self, pack: _OpenedPack, authors: Collection[AuthorId]) -> None:
+        def belongs_in_pack(outer: Record, inner: Record | None) -> bool:
             return inner is not None and (scope_of(outer), inner.audience) == (
                 pack.key.tag,
-                pack.here.team.id,
+                pack.local_state.team.id,
             )
 
-        await self._around.sync.take_posted([block for block, _ in pack.records.values()], authors, belongs)
-        await self._take_payloads(pack)
+        await self._deps.sync.ingest_from_mailbox(
+            [block for block, _ in pack.records.values()], authors, belongs_in_pack
+        )
+        await self._store_payloads(pack)
 
-    async def _take_payloads(self, pack: _Opened) -> None:
-        found = await self._store.read(partial(_missing_payloads, pack=pack))
-        if found and not await self._around.room.has_room(sum(len(block) for _, _, block in found)):
-            found = [one for one in found if one[1] == pack.here.me]
-        if payloads := {cid: block for cid, _, block in found}:
+    async def _store_payloads(self, pack: _OpenedPack) -> None:
+        missing = await self._store.read(partial(_missing_payloads, pack=pack))
+        if missing and not await self._deps.retention.has_room(sum(len(block) for _, _, block in missing)):
+            missing = [payload for payload in missing if payload[1] == pack.local_state.me]
+        if payloads := {cid: block for cid, _, block in missing}:
             await self._store.write(lambda db: put_payloads(db, self._store.files, payloads), large=True)
 
-    def _collect(
-        self, db: sqlite3.Connection, ids: Sequence[Cid], filled: Collection[Cid], unreadable: set[Cid]
+    def _load_records(
+        self, db: sqlite3.Connection, ids: Sequence[Cid], with_payload: Collection[Cid], unreadable: set[Cid]
     ) -> dict[Cid, tuple[bytes, bytes]]:
         rows = select_found(
             db,
             "SELECT id, block, iif(complete AND size <= ?, cid, NULL)"
             " FROM found CROSS JOIN record ON id = column1"
             " LEFT JOIN payload ON payload.record = record.inner",
-            [(one,) for one in ids],
+            [(cid,) for cid in ids],
             SEALED_CHUNK_BYTES,
         )
         records = {}
         for cid, block, payload in rows:
             content = None
-            if payload and cid in filled:
+            if payload and cid in with_payload:
                 with suppress(OriginalChanged):
                     content = get_block(db, self._store.files, payload)
                 if not content:
@@ -206,17 +237,21 @@ class Packs:
         return records
 
 
-def _contents(epoch: bytes, records: Mapping[Cid, tuple[bytes, bytes]], gone: Mapping[Cid, Cid]) -> Contents:
-    return Contents(epoch, frozenset(records), frozenset(cid for cid, one in records.items() if one[1]), gone)
+def _build_contents(
+    epoch: bytes, records: Mapping[Cid, tuple[bytes, bytes]], erasures: Mapping[Cid, Cid]
+) -> Contents:
+    return Contents(
+        epoch, frozenset(records), frozenset(cid for cid, pair in records.items() if pair[1]), erasures
+    )
 
 
-def _missing_payloads(db: sqlite3.Connection, pack: _Opened) -> list[tuple[Cid, AuthorId, bytes]]:
+def _missing_payloads(db: sqlite3.Connection, pack: _OpenedPack) -> list[tuple[Cid, AuthorId, bytes]]:
     rows = select_found(
         db,
         "SELECT sealed.id, record.id, record.author, cid, size FROM found CROSS JOIN record AS sealed"
         " ON sealed.id = column1 CROSS JOIN payload ON payload.record = sealed.inner"
         " CROSS JOIN record ON record.rowid = sealed.inner WHERE NOT +complete AND size <= ?",
-        [(one,) for one in pack.records],
+        [(cid,) for cid in pack.records],
         SEALED_CHUNK_BYTES,
     )
     return [
@@ -226,28 +261,28 @@ def _missing_payloads(db: sqlite3.Connection, pack: _Opened) -> list[tuple[Cid, 
     ]
 
 
-def _sift(
-    db: sqlite3.Connection, pack: _Opened
+def _classify_records(
+    db: sqlite3.Connection, pack: _OpenedPack
 ) -> tuple[dict[Cid, tuple[bytes, bytes]], set[Cid], list[tuple[Record, Record]]]:
     """Return the records to keep, those whose record or payload is not held, and the absent ones opened."""
     rows = select_found(
         db,
         "SELECT id, cid, complete FROM found CROSS JOIN record ON id = column1 LEFT JOIN payload"
         " ON payload.record = record.inner WHERE +scope = ? AND (expires IS NULL OR expires > ?)",
-        [(one,) for one in pack.records],
+        [(cid,) for cid in pack.records],
         pack.key.tag,
-        pack.here.now,
+        pack.local_state.now,
     )
-    records, lacking, absent = {}, set(), []
+    records, incomplete, absent = {}, set(), []
     for cid, payload, complete in rows:
         block, content = pack.records[cid]
         records[cid] = block, content if raw_cid(content) == payload else b""
         if records[cid][1] and not complete:
-            lacking.add(cid)
+            incomplete.add(cid)
     for cid in pack.records.keys() - records.keys():
         try:
             outer = decode_record(pack.records[cid][0])
-            if outer.expires is not None and outer.expires <= pack.here.now:
+            if outer.expires is not None and outer.expires <= pack.local_state.now:
                 continue
             absent.append((outer, open_sealed(outer, pack.key)))
         except ValueError as error:
@@ -255,20 +290,20 @@ def _sift(
             if not isinstance(error, TooNew) and not isinstance(error.__cause__, TooNew):
                 continue
         records[cid] = pack.records[cid]
-        lacking.add(cid)
-    return records, lacking, absent
+        incomplete.add(cid)
+    return records, incomplete, absent
 
 
 def _find_erased(
     db: sqlite3.Connection, team: Team, records: Iterable[tuple[Record, Record]]
 ) -> dict[Cid, Cid]:
     """Ask the store which records it refuses as erased. It learns nothing from them: they may be void."""
-    found = {}
+    erased = {}
     db.execute("SAVEPOINT asking")
     for outer, inner in records:
         if refusal := retracted(db, outer, inner):
             erasure = get(db, refusal.by) if refusal.by else None
-            found[outer.id] = team.epochs.get(erasure.scope if erasure else b"", team.log.changes[0].id)
+            erased[outer.id] = team.epochs.get(erasure.scope if erasure else b"", team.log.changes[0].id)
     db.execute("ROLLBACK TO asking")
     db.execute("RELEASE asking")
-    return found
+    return erased

@@ -26,10 +26,10 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.mailbox.alerts import mailbox_alerts
-from pknd.network.mailbox.box import MAX_LISTED, ROUND_SECONDS, Mailbox
+from pknd.network.mailbox.box import MAX_LISTED, ROUND_INTERVAL_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
-from pknd.network.mailbox.places.place import Failure, PlaceError
-from pknd.network.mailbox.state import MailboxDependencies, MailboxState, unused_state
+from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
+from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
 from pknd.social.circles.commands import stored
 from pknd.social.circles.membership import find_own_circle, membership
 from pknd.social.circles.team_membership import conflict, question
@@ -43,22 +43,22 @@ from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
 class MailboxService:
     """`Mailboxes` documents the commands."""
 
-    def __init__(self, around: MailboxDependencies) -> None:
-        self._around, self._env, self._people = around, around.env, around.people
+    def __init__(self, deps: MailboxDependencies) -> None:
+        self._deps, self._env, self._people = deps, deps.env, deps.people
         self.boxes: dict[Mailbox, asyncio.Task[None] | None] = {}
         self._tasks = Tasks()
-        self._changing = asyncio.Lock()
+        self._change_lock = asyncio.Lock()
 
     async def load(self, saved: Iterable[SavedMailbox]) -> None:
-        for one in saved:
-            box = Mailbox(self._around, one, self.boxes)
-            await box.recall()
+        for saved_mailbox in saved:
+            box = Mailbox(self._deps, saved_mailbox, self.boxes)
+            await box.load()
             self.boxes[box] = None
 
     def start(self) -> None:
-        self._around.fetcher.from_mailbox = self._fetch
+        self._deps.fetcher.fetch_from_mailbox = self._fetch_payload
         for box, task in self.boxes.items():
-            self.boxes[box] = task or self._tasks.begin(self._run(box))
+            self.boxes[box] = task or self._tasks.begin(self._run_mailbox(box))
 
     async def stop(self) -> None:
         await self._tasks.stop()
@@ -66,67 +66,74 @@ class MailboxService:
             await box.close()
 
     @property
-    def named(self) -> list[Mailbox]:
+    def current_boxes(self) -> list[Mailbox]:
         """Each team's latest place. The others are only read."""
-        return [one for one in self.boxes if not one.saved.is_replaced]
+        return [box for box in self.boxes if not box.saved.is_replaced]
 
     def places_of(self, box: Mailbox) -> list[Mailbox]:
-        return [one for one in self.boxes if one is box or _is_same_team(one.saved, box.saved)]
+        return [other for other in self.boxes if other is box or _is_same_team(other.saved, box.saved)]
 
-    def _members_place(self, box: Mailbox) -> str | None:
+    def _left_behind_address(self, box: Mailbox) -> str | None:
         """Find the place that this admin has left without a move, unless a member has followed to `box`."""
         if box.updated_devices - {self._env.keys.device} or not (box.team and len(box.team.people) > 1):
             return None
-        left = (old.saved.address for old in self.places_of(box) if old.is_left_alone)
-        return next((address for address in left if address != box.saved.address), None)
+        old_addresses = (old.saved.address for old in self.places_of(box) if old.is_left_without_move)
+        return next((address for address in old_addresses if address != box.saved.address), None)
 
     async def state(self, box: Mailbox) -> MailboxState:
-        guests = {guest.id: guest for one in self.places_of(box) for guest in one.guests.values()}
-        shown = tuple(guests.values())[:MAX_LISTED]
-        work = [one for place in self.places_of(box) for one in await place.unread_work()]
+        guests = {guest.id: guest for place in self.places_of(box) for guest in place.guests.values()}
+        listed_guests = tuple(guests.values())[:MAX_LISTED]
+        work = [contribution for place in self.places_of(box) for contribution in await place.unread_work()]
         undecided = [
-            *dict.fromkeys(f"{one.name}'s work" + f' on "{one.title}"' * bool(one.title) for one in work),
-            *(f"the request of “{one.name}” to join" for one in shown),
+            *dict.fromkeys(
+                f"{contribution.name}'s work" + f' on "{contribution.title}"' * bool(contribution.title)
+                for contribution in work
+            ),
+            *(f"the request of “{guest.name}” to join" for guest in listed_guests),
         ]
         if more := undecided[MAX_LISTED:]:
             undecided[MAX_LISTED:] = [count(len(more), "other")]
         return replace(
-            await box.state(), guests=shown, undecided=tuple(undecided), left_behind=self._members_place(box)
+            await box.state(),
+            guests=listed_guests,
+            undecided=tuple(undecided),
+            left_behind=self._left_behind_address(box),
         )
 
-    async def decide(self, ref: str, decision: GuestDecision) -> None:
+    async def decide_on_guest(self, ref: str, decision: GuestDecision) -> None:
         circle = find_own_circle(self._people.view, ref)
-        boxes = [one for one in self.boxes if one.saved.circle == circle.id]
-        await asyncio.gather(*(one.flush() for one in boxes))
-        found = [
+        boxes = [box for box in self.boxes if box.saved.circle == circle.id]
+        await asyncio.gather(*(box.flush() for box in boxes))
+        matches = [
             (box, person)
             for box in boxes
             for person, guest in box.guests.items()
             if decision.guest == guest.id or decision.guest.casefold() == guest.name.casefold()
         ]
-        if (number := len({person for _, person in found})) != 1:
+        if (number := len({person for _, person in matches})) != 1:
             raise conflict(
                 f'{number or "no"} requests to join match "{decision.guest}"',
                 "give the id that the mailbox shows",
             )
-        for box, person in found:
-            await box.decide(person, admits=decision.admit)
+        for box, person in matches:
+            await box.decide_on_guest(person, admits=decision.admit)
             if decision.admit and person not in self._people.view.members(circle.id):
                 raise conflict(f"{circle.name} is full, or the link was withdrawn", "the guest was refused")
 
     def find(self, ref: str) -> Mailbox | None:
-        if (circle := self._known_circle(ref)) is None:
+        if (circle := self._find_known_circle(ref)) is None:
             return next(
-                (one for one in self.boxes if ref and one.saved.name.casefold() == ref.casefold()), None
+                (box for box in self.boxes if ref and box.saved.name.casefold() == ref.casefold()), None
             )
         return next(
-            (one for one in self.named if one.saved.circle == (followed_team(circle) or circle.id)), None
+            (box for box in self.current_boxes if box.saved.circle == (followed_team(circle) or circle.id)),
+            None,
         )
 
     def find_ended(self, ref: str) -> Mailbox | None:
         """Return a place that is still read for the work that waits there."""
-        circle = self._known_circle(ref)
-        return next((one for one in self.boxes if circle and one.saved.circle == circle.id), None)
+        circle = self._find_known_circle(ref)
+        return next((box for box in self.boxes if circle and box.saved.circle == circle.id), None)
 
     async def alerts(self) -> list[Alert]:
         return [
@@ -134,55 +141,63 @@ class MailboxService:
             for box in list(self.boxes)
             for alert in mailbox_alerts(
                 box,
-                replace(await box.state(), left_behind=self._members_place(box)),
+                replace(await box.state(), left_behind=self._left_behind_address(box)),
                 self._people.view,
                 self._env.now(),
-                has_work=bool(await box.unread_work()),
+                has_unread_work=bool(await box.unread_work()),
             )
         ]
 
-    async def use(
+    async def use_place(
         self, ref: str, address: str, login: Login | None, hint: str | None, *, yes: bool
     ) -> MailboxState:
-        circle, me = self._known_circle(ref), self._env.keys.author
-        _check_team(circle)
+        circle, me = self._find_known_circle(ref), self._env.keys.author
+        _check_not_section(circle)
         if hint is not None:
             hint = _checked_hint(hint)
             find_own_circle(self._people.view, ref)
         saved = SavedMailbox(
             0, address, self._env.now(), circle.id if circle else None, " ".join(ref.split())
         )
-        async with self._trial(saved, login, creates=circle is not None and me in circle.admins) as box:
-            circle, said = (
+        async with self._try_place(
+            saved, login, may_create=circle is not None and me in circle.admins
+        ) as box:
+            circle, current_hint = (
                 self._people.view.circles.get(box.saved.circle or ""),
                 box.team and box.team.mailbox,
             )
-            _check_team(circle)
+            _check_not_section(circle)
             if circle is None and not box.waits_until:
                 raise DomainError(
                     ErrorCode.NO_SUCH_CIRCLE,
                     f'you are in no team "{ref}", neither here nor in "{box.saved.address}"',
                     "check the name, and that the place has finished syncing; a newcomer needs an invitation",
                 )
-            if circle is not None and (said or me in circle.admins) and not yes:
-                self._check_owner(box, circle)
-            moves = bool(said) and self._judge_place(box, is_new_hint=hint not in (None, said), yes=yes)
-            moves |= said == "" and not _has_team_files(box)
-            if circle and said and hint in (None, said) and self._is_admins_new_place(box):
+            if circle is not None and (current_hint or me in circle.admins) and not yes:
+                self._check_not_other_teams(box, circle)
+            moves = bool(current_hint) and self._is_move(
+                box, is_new_hint=hint not in (None, current_hint), yes=yes
+            )
+            moves |= current_hint == "" and not _has_team_files(box)
+            if circle and current_hint and hint in (None, current_hint) and self._is_admins_new_place(box):
                 # A later letter in the old place would confirm it to the members.
                 for old in self.places_of(box):
                     await old.retire()
-                await self._write_act(circle, said)
-            elif circle is not None and ((not said and not box.waits_until) or hint not in (None, said)):
+                await self._write_mailbox_change(circle, current_hint)
+            elif circle is not None and (
+                (not current_hint and not box.waits_until) or hint not in (None, current_hint)
+            ):
                 if me not in circle.admins:
                     admins = self._people.view.listed(circle.admins, " or ") or "an admin"
                     raise conflict(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
-                await self._write_act(circle, hint or _usual_hint(box.saved.address), moves=moves)
+                await self._write_mailbox_change(
+                    circle, hint or _default_hint(box.saved.address), moves=moves
+                )
             if team := box.team:
                 box.saved = replace(box.saved, move=team.mailbox_move, confirmed=team.mailbox_update)
-        if self._members_place(box):
+        if self._left_behind_address(box):
             await box.flush()  # Its new letter tells whether the old path leads to the same place.
-        await asyncio.gather(*(one.flush() for one in self.places_of(box)))
+        await asyncio.gather(*(place.flush() for place in self.places_of(box)))
         return await self.state(box)
 
     def _is_admins_new_place(self, box: Mailbox) -> bool:
@@ -190,25 +205,29 @@ class MailboxService:
         team, keys = box.teams[0], self._env.keys
         if keys.author not in team.admins or box.waits_until:
             return False
-        if (old := next((named for named in self.named if named.saved.circle == team.id), None)) is None:
+        if (
+            old := next((other for other in self.current_boxes if other.saved.circle == team.id), None)
+        ) is None:
             return team.mailbox_changes[-1].by == keys.device
-        return old.saved.address != box.saved.address and not (old.is_left or old.is_unconfirmed)
+        return old.saved.address != box.saved.address and not (old.is_former_place or old.is_unconfirmed)
 
-    def _check_owner(self, box: Mailbox, circle: AnyCircle) -> None:
+    def _check_not_other_teams(self, box: Mailbox, circle: AnyCircle) -> None:
         """Ask before a place is taken that has letters of other teams only."""
         address, log = box.saved.address, box.team.log if box.team else ()
-        covers = [one.cover for one in box.entries if one.kind is FileKind.LETTER and one.lock]
-        is_known = any((one.saved.circle, one.saved.address) == (circle.id, address) for one in self.named)
-        if covers and not is_known and not any(one and one.secret in log for one in covers):
+        covers = [entry.cover for entry in box.entries if entry.kind is FileKind.LETTER and entry.lock]
+        is_known = any(
+            (other.saved.circle, other.saved.address) == (circle.id, address) for other in self.current_boxes
+        )
+        if covers and not is_known and not any(cover and cover.secret in log for cover in covers):
             raise question(f'"{address}" has the mailbox of another team', f"name the place of {circle.name}")
 
-    def _judge_place(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
+    def _is_move(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
         """Tell whether naming a place moves the mailbox. Raise DomainError if it may split the team."""
         team, address = box.teams[0], box.saved.address
-        old = next((one for one in self.named if one.saved.circle == team.id), None)
-        is_in_use = old is not None and not old.is_left
+        old = next((other for other in self.current_boxes if other.saved.circle == team.id), None)
+        is_in_use = old is not None and not old.is_former_place
         if old and is_in_use and old.saved.address == address:
-            return is_new_hint and self._members_place(box) is not None
+            return is_new_hint and self._left_behind_address(box) is not None
         is_ours = _has_team_files(box)
         is_doubtful = is_left(team, box.entries, None)
         if is_new_hint:
@@ -232,77 +251,84 @@ class MailboxService:
                 ErrorCode.BAD_REQUEST, "this invitation is not for a team", "leave out the mailbox"
             )
         saved = SavedMailbox(0, address, self._env.now(), invitation=write_invitation(link))
-        async with self._trial(saved, login, creates=False) as box:
-            joining = await self._around.joins.join(request, knocks=True)
+        async with self._try_place(saved, login, may_create=False) as box:
+            joining = await self._deps.join_service.join(request, via_mailbox=True)
         await box.flush()
-        return await self._around.joins.renewed(joining)
+        return await self._deps.join_service.refresh_status(joining)
 
-    async def off(self, ref: str) -> MailboxState:
-        async with self._changing:
-            circle = self._known_circle(ref)
+    async def stop_using(self, ref: str) -> MailboxState:
+        async with self._change_lock:
+            circle = self._find_known_circle(ref)
             if (box := self.find(ref) or self.find_ended(ref)) is None:
-                return unused_state(self._people.view, find_circle(self._people.view, ref))
-            _check_team(circle)
+                return state_from_log(self._people.view, find_circle(self._people.view, ref))
+            _check_not_section(circle)
             undecided = (await self.state(box)).undecided
-            for one in self.places_of(box):
-                await self._remove(one)
-        state = unused_state(self._people.view, box.team) if box.team else MailboxState(None, ref)
+            for place in self.places_of(box):
+                await self._remove_mailbox(place)
+        state = state_from_log(self._people.view, box.team) if box.team else MailboxState(None, ref)
         return replace(state, undecided=undecided)
 
-    async def end(self, ref: str) -> MailboxState:
+    async def end_for_team(self, ref: str) -> MailboxState:
         circle = find_own_circle(self._people.view, ref)
-        _check_team(circle)
-        if not unused_state(self._people.view, circle).hint:
+        _check_not_section(circle)
+        if not state_from_log(self._people.view, circle).hint:
             raise conflict(f"{circle.name} has no mailbox", "nothing was changed")
         box = self.find(ref)
         undecided = (await self.state(box)).undecided if box else ()
-        await self._write_act(circle, "")
+        await self._write_mailbox_change(circle, "")
         if box:
             await box.flush()
-        return replace(unused_state(self._people.view, circle), undecided=undecided)
+        return replace(state_from_log(self._people.view, circle), undecided=undecided)
 
     @asynccontextmanager
-    async def _trial(
-        self, saved: SavedMailbox, login: Login | None, *, creates: bool
+    async def _try_place(
+        self, saved: SavedMailbox, login: Login | None, *, may_create: bool
     ) -> AsyncIterator[Mailbox]:
         """Read the letters in a place. It replaces the team's present one only if the block succeeds."""
-        keys = self._around.keys_folder
-        address, inside = await asyncio.to_thread(check_address, saved.address, self._env.home)
-        login = login or inside or await asyncio.to_thread(read_login, keys, address)
-        async with self._changing:
-            place = open_place(address, login, self._env, self._around.config)
-            box = Mailbox(self._around, replace(saved, address=address), self.boxes, place)
+        keys_folder = self._deps.keys_folder
+        address, address_login = await asyncio.to_thread(check_address, saved.address, self._env.home)
+        login = login or address_login or await asyncio.to_thread(read_login, keys_folder, address)
+        async with self._change_lock:
+            place = open_place(address, login, self._env, self._deps.config)
+            box = Mailbox(self._deps, replace(saved, address=address), self.boxes, place)
             box.login = login
             try:
                 # A member who mistypes the place must not begin a second mailbox there.
-                if not creates and all(one.saved.address != address for one in self.boxes):
+                if not may_create and all(other.saved.address != address for other in self.boxes):
                     await place.list()
                 await place.create()
-                await box.read_letters()
+                await box.probe_and_read_letters()
                 yield box
-                outdated = {one.login for one in self.places_of(box)} - {login}
+                outdated = {other.login for other in self.places_of(box)} - {login}
                 for old in self.places_of(box):
                     await (
-                        old.retire() if old.is_left and old.saved.address != address else self._remove(old)
+                        old.retire()
+                        if old.is_former_place and old.saved.address != address
+                        else self._remove_mailbox(old)
                     )
-                await asyncio.to_thread(keep_login, keys, address, login)
-                await box.begin()
+                await asyncio.to_thread(keep_login, keys_folder, address, login)
+                await box.end_trial()
             except BaseException:
                 await box.close()
                 raise
             self.boxes[box] = None
             self.start()
-            for one in list(self.boxes):
+            for other in list(self.boxes):
                 is_same_user = (
-                    login and one.login and (one.server, one.login.user) == (box.server, login.user)
+                    login and other.login and (other.server, other.login.user) == (box.server, login.user)
                 )
-                is_stale = one.login in outdated or one.saved.failure == Failure.LOGIN
-                if login and is_same_user and is_stale and await self._takes(one.saved.address, login):
-                    await one.renew(login)
+                is_stale = other.login in outdated or other.saved.failure == PlaceFailure.LOGIN
+                if (
+                    login
+                    and is_same_user
+                    and is_stale
+                    and await self._is_login_accepted(other.saved.address, login)
+                ):
+                    await other.replace_login(login)
 
-    async def _takes(self, address: str, login: Login) -> bool:
+    async def _is_login_accepted(self, address: str, login: Login) -> bool:
         """Try a login before it replaces another, since a server may have a password for each folder."""
-        place = open_place(address, login, self._env, self._around.config)
+        place = open_place(address, login, self._env, self._deps.config)
         try:
             await place.list()
         except PlaceError:
@@ -311,11 +337,11 @@ class MailboxService:
             await place.close()
         return True
 
-    async def _run(self, box: Mailbox) -> None:
-        await kept_up("mailbox", box.run, pause=ROUND_SECONDS)
-        await self._remove(box)
+    async def _run_mailbox(self, box: Mailbox) -> None:
+        await kept_up("mailbox", box.run, pause=ROUND_INTERVAL_SECONDS)
+        await self._remove_mailbox(box)
 
-    async def _remove(self, box: Mailbox) -> None:
+    async def _remove_mailbox(self, box: Mailbox) -> None:
         """Forget a place. Its files stay for the other members."""
         if box not in self.boxes:
             return
@@ -324,20 +350,20 @@ class MailboxService:
             await asyncio.wait([task])
         await box.close()
         if not box.saved.is_replaced:
-            await box.unmark()
+            await box.clear_posted_marks()
         await self._env.store.write(lambda db: remove_mailbox(db, box.saved.number))
-        if all(one.saved.address != box.saved.address for one in self.boxes):
-            await asyncio.to_thread(keep_login, self._around.keys_folder, box.saved.address, None)
+        if all(other.saved.address != box.saved.address for other in self.boxes):
+            await asyncio.to_thread(keep_login, self._deps.keys_folder, box.saved.address, None)
         if not self.boxes:
-            self._around.fetcher.from_mailbox = None
+            self._deps.fetcher.fetch_from_mailbox = None
 
-    async def _fetch(self, held: StoredRecord) -> bool:
+    async def _fetch_payload(self, stored_item: StoredRecord) -> bool:
         for box in list(reversed(self.boxes)):
-            if box.carries(held.record.audience) and await box.fetch(held):
+            if box.carries(stored_item.record.audience) and await box.fetch_payload(stored_item):
                 return True
         return False
 
-    async def _write_act(self, circle: AnyCircle, hint: str, *, moves: bool = False) -> None:
+    async def _write_mailbox_change(self, circle: AnyCircle, hint: str, *, moves: bool = False) -> None:
         move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
         def work(db: sqlite3.Connection) -> list[Record]:
@@ -346,11 +372,11 @@ class MailboxService:
 
         await self._people.circles_changed(await self._env.store.write(work))
 
-    def _known_circle(self, ref: str) -> AnyCircle | None:
+    def _find_known_circle(self, ref: str) -> AnyCircle | None:
         view = self._people.view
-        for known in (view.circles, view.offered, view.teams):
-            if circles_called(known, view, " ".join(ref.split())):
-                return find_circle(view, ref, known)
+        for circles in (view.circles, view.offered, view.teams):
+            if circles_called(circles, view, " ".join(ref.split())):
+                return find_circle(view, ref, circles)
         return None
 
 
@@ -364,7 +390,7 @@ def _is_same_team(old: SavedMailbox, new: SavedMailbox) -> bool:
     )
 
 
-def _check_team(circle: AnyCircle | None) -> None:
+def _check_not_section(circle: AnyCircle | None) -> None:
     if circle is not None and followed_team(circle):
         raise conflict(f"{circle.name} is a section, and uses the mailbox of its team", "name the team")
 
@@ -377,7 +403,7 @@ def _checked_hint(hint: str) -> str:
     return hint
 
 
-def _usual_hint(address: str) -> str:
+def _default_hint(address: str) -> str:
     """Describe a place for the members. A folder has another path on each of their machines."""
     hint = address if is_server(address) else f'the shared folder "{Path(address).name or address}"'
     return hint.encode(errors="replace")[: acts.HINT_BYTES].decode(errors="ignore")

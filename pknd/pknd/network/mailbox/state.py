@@ -12,9 +12,9 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.values import value_class
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
-from pknd.network.invitations.accepting import Joins
-from pknd.network.invitations.joining import Joining
-from pknd.network.peers.clocks import Clocks
+from pknd.network.invitations.accepting import JoinService
+from pknd.network.invitations.joining import Joiner
+from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.service import Sync
@@ -62,15 +62,15 @@ class MailboxDependencies:
     people: People
     sync: Sync
     changes: ChangeExchange
-    joins: Joins
-    joining: Joining
+    join_service: JoinService
+    joiner: Joiner
     fetcher: Fetcher
     mirror: ContentMirror
-    room: Retention
-    clocks: Clocks
+    retention: Retention
+    clocks: ClockMonitor
 
 
-def unused_state(view: PeopleView, circle: AnyCircle) -> MailboxState:
+def state_from_log(view: PeopleView, circle: AnyCircle) -> MailboxState:
     """Describe a mailbox by the team's log alone. A section has that of its team."""
     team = view.circles.get(followed_team(circle) or circle.id, circle)
     return MailboxState(team.id, circle_label(view, team), team.mailbox if isinstance(team, Team) else None)

@@ -29,7 +29,7 @@ from pkn_protocol.records.ids import KEY_BYTES
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import encode_entry
-from pknd.network.mailbox.places.place import Failure, Place, PlaceError
+from pknd.network.mailbox.places.place import Place, PlaceError, PlaceFailure
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.mailboxes import save_entries
 
@@ -37,12 +37,12 @@ T = TypeVar("T")
 
 _MAX_FAILURES = 3
 """Failed fetches that end a round. Those files then pause, so the next round reaches the others."""
-_PLACEHOLDER = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
+_PLACEHOLDER_NAME = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
 """The name that a sync client gives to a file which it has not downloaded."""
-_KEEP_FILES = "let your sync program keep the folder on this computer, or the server hand out .pkn files"
+_KEEP_FILES_HINT = "let your sync program keep the folder on this computer, or the server hand out .pkn files"
 
 
-class Storage:
+class MailboxStorage:
     def __init__(self, env: Environment, place: Place, catalogue: Catalogue, device_record: bytes) -> None:
         self._env = env
         self.place = place
@@ -50,43 +50,50 @@ class Storage:
         self.signer = FileSigner(env.keys.device_key, device_record)
         self.failures: dict[str, PlaceError] = {}
         """The listed files that could not be fetched or deleted."""
-        self._failed = 0
+        self._failed_fetch_count = 0
         self._placeholders: dict[str, str] = {}
-        self._failed_before = {name for name, one in catalogue.entries.items() if one.failed}
+        self._failed_before = {name for name, entry in catalogue.entries.items() if entry.failed}
 
     @property
     def entries(self) -> Collection[CatalogueEntry]:
         return list(self.catalogue.entries.values())
 
-    async def relist(self) -> list[CatalogueEntry]:
+    async def refresh_listing(self) -> list[CatalogueEntry]:
         """List the place, and return the entries of the files that are lost."""
         sizes = await self.place.list()
-        known, found = self.catalogue.entries, filter(None, map(_PLACEHOLDER.fullmatch, sizes))
-        self._placeholders = {one[1]: one[0] for one in found if one[1] not in sizes}
-        sizes |= {name: known[name].size if name in known else 0 for name in self._placeholders}
-        self._failed_before = {name for name, one in known.items() if one.failed}.union(self._placeholders)
-        self._failed, self.failures = 0, {name: one for name, one in self.failures.items() if name in sizes}
+        entries, matches = self.catalogue.entries, filter(None, map(_PLACEHOLDER_NAME.fullmatch, sizes))
+        self._placeholders = {match[1]: match[0] for match in matches if match[1] not in sizes}
+        sizes |= {name: entries[name].size if name in entries else 0 for name in self._placeholders}
+        self._failed_before = {name for name, entry in entries.items() if entry.failed}.union(
+            self._placeholders
+        )
+        self._failed_fetch_count, self.failures = (
+            0,
+            {name: error for name, error in self.failures.items() if name in sizes},
+        )
         return self.catalogue.note_listing(sizes, self._env.now())
 
-    def unreadable(self) -> list[CatalogueEntry]:
+    def unreadable_files(self) -> list[CatalogueEntry]:
         """List the files that are wanted in vain. One failure may only mean that a member deleted one."""
         now = self._env.now()
         return [
-            one
-            for one in filter(None, map(self.catalogue.entries.get, sorted(self._failed_before)))
-            if not one.missing_since
-            and (one.status is FileStatus.RUINED or is_within(one.failed, 2 * HOUR_MS, now))
+            entry
+            for entry in filter(None, map(self.catalogue.entries.get, sorted(self._failed_before)))
+            if not entry.missing_since
+            and (entry.status is FileStatus.RUINED or is_within(entry.failed, 2 * HOUR_MS, now))
         ]
 
-    def problem(self) -> PlaceError | None:
+    def find_problem(self) -> PlaceError | None:
         """Name the trouble with files. Members mend damaged ones, but an empty one is a placeholder."""
         damaged = (FileStatus.DAMAGED, FileStatus.RUINED)
-        names = [one.name for one in self.unreadable() if one.status not in damaged or not one.size]
+        names = [
+            entry.name for entry in self.unreadable_files() if entry.status not in damaged or not entry.size
+        ]
         failure = next(iter(self.failures.values()), None)
-        if not names or (failure and failure.kind is not Failure.UNREACHABLE):
+        if not names or (failure and failure.kind is not PlaceFailure.UNREACHABLE):
             return failure
         message = f"{count(len(names), 'file')} there cannot be read, such as {names[0]}"
-        return PlaceError(Failure.UNREADABLE, failure.message if failure else message, _KEEP_FILES)
+        return PlaceError(PlaceFailure.UNREADABLE, failure.message if failure else message, _KEEP_FILES_HINT)
 
     async def probe(self) -> None:
         """Prove that the place lists a new file, and gives it back."""
@@ -95,21 +102,27 @@ class Storage:
         try:
             if name not in await self.place.list() or await self.place.read(name, len(data)) != data:
                 raise PlaceError(
-                    Failure.UNREACHABLE, "the storage takes a file, but does not give it back", _KEEP_FILES
+                    PlaceFailure.UNREACHABLE,
+                    "the storage takes a file, but does not give it back",
+                    _KEEP_FILES_HINT,
                 )
         finally:
             with suppress(PlaceError):  # The rounds report a storage that forbids it.
                 await self.place.delete(name)
 
-    async def save(self, mailbox: int) -> None:
+    async def save_catalogue(self, mailbox: int) -> None:
         catalogue = self.catalogue
         if changed := {name: catalogue.entries.get(name) for name in catalogue.changed}:
             await self._env.store.write(
                 lambda db: save_entries(
-                    db, mailbox, {name: encode_entry(one) if one else None for name, one in changed.items()}
+                    db,
+                    mailbox,
+                    {name: encode_entry(entry) if entry else None for name, entry in changed.items()},
                 )
             )
-            catalogue.changed -= {name for name, one in changed.items() if catalogue.entries.get(name) is one}
+            catalogue.changed -= {
+                name for name, entry in changed.items() if catalogue.entries.get(name) is entry
+            }
 
     async def fetch(self, entry: CatalogueEntry) -> bytes | None:
         """Read a file as it was listed; None if that fails for now."""
@@ -119,13 +132,13 @@ class Storage:
         except PlaceError as error:
             self.catalogue.put(replace(entry, failed=self._env.now()))
             self.failures[entry.name] = error
-            self._failed += 1
-            if self._failed >= _MAX_FAILURES or error.kind is Failure.LOGIN:
+            self._failed_fetch_count += 1
+            if self._failed_fetch_count >= _MAX_FAILURES or error.kind is PlaceFailure.LOGIN:
                 raise
             return None
-        is_whole = data is not None and len(data) == entry.size
-        self.catalogue.put(replace(entry, failed=0 if is_whole else self._env.now()))
-        return data if is_whole else None
+        is_intact = data is not None and len(data) == entry.size
+        self.catalogue.put(replace(entry, failed=0 if is_intact else self._env.now()))
+        return data if is_intact else None
 
     async def open(
         self,
@@ -144,48 +157,50 @@ class Storage:
         if (data := await self.fetch(entry)) is None:
             return None
         try:
-            noted, opened = await asyncio.to_thread(work, data)
+            updated_entry, opened = await asyncio.to_thread(work, data)
         except BadFile as error:
-            self.reject(entry, error)
+            self.mark_invalid(entry, error)
             return None
         if opened is None:
-            self.catalogue.put(noted)
+            self.catalogue.put(updated_entry)
             return None
-        return replace(noted, status=FileStatus.OPEN), opened
+        return replace(updated_entry, status=FileStatus.OPEN), opened
 
-    def reject(self, entry: CatalogueEntry, error: ValueError) -> None:
+    def mark_invalid(self, entry: CatalogueEntry, error: ValueError) -> None:
         log.event("mailbox.invalid_file", LogLevel.WARNING, file=entry.name, error=str(error))
         self.catalogue.put(
             CatalogueEntry(entry.name, entry.kind, entry.size, entry.found, FileStatus.FOREIGN)
         )
 
-    async def check_own(self) -> None:
+    async def check_own_files(self) -> None:
         """Find the own files that were damaged in place. The rules then write them again."""
         now = self._env.now()
         for entry in files_to_check(self.entries, self._env.keys.device, now):
             if (data := await self.fetch(entry)) is not None:
-                is_whole = await asyncio.to_thread(name_of, entry.kind, data) == entry.name
+                is_intact = await asyncio.to_thread(name_of, entry.kind, data) == entry.name
                 self.catalogue.put(
-                    replace(entry, failed=0, checked=now) if is_whole else entry.as_damaged(now)
+                    replace(entry, failed=0, checked=now) if is_intact else entry.as_damaged(now)
                 )
 
-    async def read_messages(self, covers: Collection[bytes]) -> None:
+    async def read_messages(self, cover_secrets: Collection[bytes]) -> None:
         """Read the new receipts, knocks and refusals into the catalogue."""
 
         def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, None]:
-            if (secret := envelope.lock.cover_secret(covers)) is None:
+            if (secret := envelope.lock.cover_secret(cover_secrets)) is None:
                 return entry, None
             cover = envelope.open_cover(secret)
             message = read_message(entry.kind, cover, envelope.open_body(cover))
             return replace(entry, status=FileStatus.OPEN, cover=cover, message=message), None
 
-        for entry in await self.find_unopened((FileKind.RECEIPT, FileKind.KNOCK, FileKind.REFUSAL), covers):
+        for entry in await self.find_unopened(
+            (FileKind.RECEIPT, FileKind.KNOCK, FileKind.REFUSAL), cover_secrets
+        ):
             await self.open(entry, read)
 
     async def find_unopened(
-        self, kinds: Collection[FileKind], covers: Collection[bytes], keys: Collection[bytes] = ()
+        self, kinds: Collection[FileKind], cover_secrets: Collection[bytes], keys: Collection[bytes] = ()
     ) -> list[CatalogueEntry]:
-        return await asyncio.to_thread(unopened, self.entries, kinds, covers, keys, self._env.now())
+        return await asyncio.to_thread(unopened, self.entries, kinds, cover_secrets, keys, self._env.now())
 
     async def write(
         self, kind: FileKind, cover: Cover, seal: Callable[[FileSigner, bytes], bytes]
@@ -213,15 +228,15 @@ class Storage:
 
     async def delete(self, names: Collection[str]) -> None:
         """Delete files. A storage that forbids it still carries new ones."""
-        failed = 0
+        failure_count = 0
         for name in sorted(names, key=self.failures.__contains__):
             try:
                 await self.place.delete(self._placeholders.get(name, name))
             except PlaceError as error:
                 # Apache refuses a deletion as it does a password, and that must not stop the rest.
-                is_login, failed = error.kind is Failure.LOGIN, failed + 1
-                self.failures[name] = PlaceError(Failure.DENIED, error.message) if is_login else error
-                if is_login or failed >= _MAX_FAILURES:
+                is_login, failure_count = error.kind is PlaceFailure.LOGIN, failure_count + 1
+                self.failures[name] = PlaceError(PlaceFailure.DENIED, error.message) if is_login else error
+                if is_login or failure_count >= _MAX_FAILURES:
                     return
             else:
                 self.catalogue.forget(name)

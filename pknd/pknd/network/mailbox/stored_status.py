@@ -33,9 +33,9 @@ class MailboxStatus:
 
 def read_status(db: sqlite3.Connection, mailbox: int) -> MailboxStatus:
     stored = MAILBOX_STATUS.of(mailbox).get(db) or {}
-    guests = {person: LateGuest(**one) for person, one in stored.pop("guests", {}).items()}
+    guests = {person: LateGuest(**fields) for person, fields in stored.pop("guests", {}).items()}
     return MailboxStatus(**stored, guests=guests)
 
 
-def save_status(db: sqlite3.Connection, mailbox: int, found: MailboxStatus) -> None:
-    MAILBOX_STATUS.of(mailbox).put(db, asdict(found))
+def save_status(db: sqlite3.Connection, mailbox: int, status: MailboxStatus) -> None:
+    MAILBOX_STATUS.of(mailbox).put(db, asdict(status))

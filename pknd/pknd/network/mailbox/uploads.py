@@ -12,40 +12,42 @@ from pkn_protocol.mailbox.writing import PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.deliveries import undelivered_ids
 
-_REMEMBERED_MS = 6 * HOUR_MS
+_LIMIT_LIFETIME_MS = 6 * HOUR_MS
 _MIN_UPLOAD_BYTES = 32 * 1024
 """A storage that refuses so little is full."""
-_REFUSED = "is larger than the mailbox's server allows for an upload"
-_TOO_LARGE = f"is larger than the {LARGEST_BYTES >> 20} MiB that a mailbox carries"
+_REFUSED_REASON = "is larger than the mailbox's server allows for an upload"
+_TOO_LARGE_REASON = f"is larger than the {LARGEST_BYTES >> 20} MiB that a mailbox carries"
 
 
 class UploadLimit:
     def __init__(self) -> None:
         self.pack_bytes: int | None = None
-        self.refused: set[Cid] = set()
+        self.refused_ids: set[Cid] = set()
         """The records that go without their payloads."""
-        self._since = 0
+        self._reset_at = 0
 
     def expire(self, now: int) -> None:
         """Try all sizes again from time to time, since the limit may have been raised."""
-        if not is_within(self._since, _REMEMBERED_MS, now):
-            self.pack_bytes, self.refused, self._since = None, set(), now
+        if not is_within(self._reset_at, _LIMIT_LIFETIME_MS, now):
+            self.pack_bytes, self.refused_ids, self._reset_at = None, set(), now
 
-    def narrow(self, here: MailboxLocalState, plan: PackPlan) -> bool:
+    def lower_limit(self, local_state: MailboxLocalState, plan: PackPlan) -> bool:
         """Learn from a refused pack. Return whether the next plan is smaller."""
         if len(plan.records) == 1 and not plan.replaces:
             [cid] = plan.records
-            if not here.held[cid].is_here or here.held[cid].size < _MIN_UPLOAD_BYTES:
+            if not local_state.held[cid].is_here or local_state.held[cid].size < _MIN_UPLOAD_BYTES:
                 return False
-            self.refused.add(cid)
+            self.refused_ids.add(cid)
         elif (half := (self.pack_bytes or PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
             return False
         else:
             self.pack_bytes = half
         return True
 
-    def held_back(self, db: sqlite3.Connection, here: MailboxLocalState) -> Iterator[tuple[Cid, str]]:
+    def oversized_records(
+        self, db: sqlite3.Connection, local_state: MailboxLocalState
+    ) -> Iterator[tuple[Cid, str]]:
         """Yield the user's undelivered records that are too large, each with the reason."""
-        for cid in sorted(undelivered_ids(db, here.team.id) & here.held.keys()):
-            if cid in self.refused or here.held[cid].parts == ():
-                yield cid, _REFUSED if cid in self.refused else _TOO_LARGE
+        for cid in sorted(undelivered_ids(db, local_state.team.id) & local_state.held.keys()):
+            if cid in self.refused_ids or local_state.held[cid].parts == ():
+                yield cid, _REFUSED_REASON if cid in self.refused_ids else _TOO_LARGE_REASON

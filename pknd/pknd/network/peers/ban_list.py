@@ -12,7 +12,7 @@ from pknd.base import log
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.peers import refused_devices, violated
 
-FIRST_REFUSAL_MS = 60_000
+FIRST_BAN_MS = 60_000
 """After a first fault: long enough that it cannot be repeated for free, short enough that two versions with a
 bug between them lose little."""
 MAX_BAN_MS = 24 * 3_600_000
@@ -20,42 +20,44 @@ FORGIVEN_AFTER_MS = 7 * 24 * 3_600_000
 """Faults longer ago than this do not lengthen the next refusal."""
 
 
-def refusal_ms(faults: int) -> int:
+def ban_duration_ms(faults: int) -> int:
     """Calculate how long a device is refused after its `faults`-th fault in a row: a minute, doubled each
     time."""
-    return int(min(MAX_BAN_MS, FIRST_REFUSAL_MS * 2 ** min(max(0, faults - 1), 16)))
+    return int(min(MAX_BAN_MS, FIRST_BAN_MS * 2 ** min(max(0, faults - 1), 16)))
 
 
 class BanList:
-    """`later` is given writes that nobody waits for; `load` reads what is remembered of earlier runs."""
+    """`run_in_background` is given writes that nobody waits for; `load` reads what is remembered of earlier
+    runs.
+    """
 
-    def __init__(self, env: Environment, later: Callable[[Awaitable[None]], object]) -> None:
+    def __init__(self, env: Environment, run_in_background: Callable[[Awaitable[None]], object]) -> None:
         self._env = env
-        self._later = later
-        self._refused: dict[DeviceId, int] = {}
+        self._run_in_background = run_in_background
+        self._banned_until: dict[DeviceId, int] = {}
 
     async def load(self) -> None:
         now = self._env.now()
-        self._refused = await self._env.store.read(lambda db: refused_devices(db, now=now))
+        self._banned_until = await self._env.store.read(lambda db: refused_devices(db, now=now))
 
-    def refusal(self, device: DeviceId) -> str | None:
+    def ban_reason(self, device: DeviceId) -> str | None:
         """Say why a device is refused now; None if it is not."""
-        until = self._refused.get(device)
+        until = self._banned_until.get(device)
         if until is None:
             return None
-        left = until - self._env.now()
-        if left <= 0 or left > MAX_BAN_MS:
+        remaining_ms = until - self._env.now()
+        if remaining_ms <= 0 or remaining_ms > MAX_BAN_MS:
             # Over; or the clock was set back, and would hold a fault against it for years.
-            del self._refused[device]
+            del self._banned_until[device]
             return None
-        return f"refused for another {-(-left // 1000)} s: it broke the protocol"
+        return f"refused for another {-(-remaining_ms // 1000)} s: it broke the protocol"
 
-    def note(self, peer: PeerAuthenticated, reason: str) -> None:
+    def ban(self, peer: PeerAuthenticated, reason: str) -> None:
         """Refuse a device whose fault has ended a connection."""
-        self._refused[peer.device] = self._env.now() + FIRST_REFUSAL_MS
-        self._later(self._remember(peer, reason))
+        self._banned_until[peer.device] = self._env.now() + FIRST_BAN_MS
+        self._run_in_background(self._store_violation(peer, reason))
 
-    async def _remember(self, peer: PeerAuthenticated, reason: str) -> None:
+    async def _store_violation(self, peer: PeerAuthenticated, reason: str) -> None:
         now = self._env.now()
 
         def work(db: sqlite3.Connection) -> int:
@@ -64,11 +66,11 @@ class BanList:
                 peer.device,
                 peer.author,
                 now=now,
-                refusal_ms=refusal_ms,
+                refusal_ms=ban_duration_ms,
                 forgiven_after_ms=FORGIVEN_AFTER_MS,
             )
 
-        until = self._refused[peer.device] = await self._env.store.write(work)
+        until = self._banned_until[peer.device] = await self._env.store.write(work)
         log.event(
             "peer.violation",
             LogLevel.WARNING,

@@ -10,9 +10,9 @@ from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.network.channel.tunnels import ProxyFailed
 
-FIRST_SECONDS = 1.0
+FIRST_BACKOFF_SECONDS = 1.0
 MAX_BACKOFF_SECONDS = 300.0
-_REFUSALS = frozenset(
+_REFUSAL_CODES = frozenset(
     {
         CloseCode.BLOCKED,
         CloseCode.NO_COMMON_VERSION,
@@ -22,17 +22,17 @@ _REFUSALS = frozenset(
         CloseCode.BAD_PROOF,
     }
 )
-ALLOW_NETWORK = (
+ALLOW_NETWORK_ADVICE = (
     "on macOS allow Python in System Settings > Privacy & Security > Local Network, and restart pkn; "
     "if it is not listed, turn off the start at login; elsewhere check this computer's firewall"
 )
-ADVICE = {
+DIAL_ADVICE = {
     NoticeCode.UNKNOWN_HOST: "check its spelling, and that this computer is online",
     NoticeCode.PORT_CLOSED: "start pkn there, or check the port and its firewall",
     NoticeCode.NO_ANSWER: "check that the computer is on, and that its firewall allows this port",
     NoticeCode.NO_ROUTE: "check that the computer is on and in this network, and its firewall",
     NoticeCode.NO_NETWORK: "connect this computer to that network or VPN",
-    NoticeCode.DIAL_DENIED: ALLOW_NETWORK,
+    NoticeCode.DIAL_DENIED: ALLOW_NETWORK_ADVICE,
 }
 
 
@@ -55,17 +55,17 @@ class DialFailure:
     problem: str
     advice: str = ""
     code: NoticeCode | None = None
-    answered: DeviceId | None = None
+    answering_device: DeviceId | None = None
     """The device that answered in place of the expected one."""
 
-    def sentence(self) -> Notice:
+    def to_notice(self) -> Notice:
         return Notice("; ".join(filter(None, (self.problem, self.advice))), code=self.code)
 
 
 def explain_failure(error: Exception) -> DialFailure:
     """Word the error of a dial, the same for the peer list, `connect` and `join`."""
     if isinstance(error, OtherDevice):
-        return DialFailure(DialOutcome.WRONG_DEVICE, error.reason, answered=DeviceId(error.device))
+        return DialFailure(DialOutcome.WRONG_DEVICE, error.reason, answering_device=DeviceId(error.device))
     if isinstance(error, ChannelError):
         is_busy = error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW)
         return DialFailure(outcome_of(error.code), error.reason, code=NoticeCode.CROWDED if is_busy else None)
@@ -73,32 +73,32 @@ def explain_failure(error: Exception) -> DialFailure:
         return DialFailure(DialOutcome.FAILED, "an error on this side", "see the log")
     if isinstance(error, ProxyFailed):
         return DialFailure(DialOutcome.FAILED, str(error), "check the address, and the setting proxy")
-    unmarked = NoticeCode.NO_ANSWER if isinstance(error, TimeoutError) else None
-    code = next((text.code for text in error.args if isinstance(text, Notice)), unmarked)
+    default_code = NoticeCode.NO_ANSWER if isinstance(error, TimeoutError) else None
+    code = next((text.code for text in error.args if isinstance(text, Notice)), default_code)
     return DialFailure(
-        DialOutcome.FAILED, str(error) or "no answer", ADVICE.get(code, "") if code else "", code
+        DialOutcome.FAILED, str(error) or "no answer", DIAL_ADVICE.get(code, "") if code else "", code
     )
 
 
 def is_refusal(code: CloseCode) -> bool:
     """Tell whether the two sides do not want each other, so that another dial soon would be useless."""
-    return code in _REFUSALS
+    return code in _REFUSAL_CODES
 
 
 def outcome_of(code: CloseCode) -> DialOutcome:
     """Return the outcome of a handshake that ended with this code."""
-    named = {
+    outcomes = {
         CloseCode.SELF: DialOutcome.SELF,
         CloseCode.WRONG_DEVICE: DialOutcome.WRONG_DEVICE,
         CloseCode.DUPLICATE: DialOutcome.DUPLICATE,
     }
-    return named.get(code, DialOutcome.REFUSED if code in _REFUSALS else DialOutcome.FAILED)
+    return outcomes.get(code, DialOutcome.REFUSED if code in _REFUSAL_CODES else DialOutcome.FAILED)
 
 
-def delay_seconds(failures: int, jitter: float) -> float:
+def backoff_seconds(failures: int, jitter: float) -> float:
     """Return the pause after so many failures in a row. It doubles each time.
 
     `jitter` is uniform in 0 to 1, so that many devices do not dial together.
     """
-    whole = min(MAX_BACKOFF_SECONDS, FIRST_SECONDS * 2.0 ** min(max(0, failures - 1), 16))
-    return whole * (0.5 + jitter / 2)
+    full_delay = min(MAX_BACKOFF_SECONDS, FIRST_BACKOFF_SECONDS * 2.0 ** min(max(0, failures - 1), 16))
+    return full_delay * (0.5 + jitter / 2)

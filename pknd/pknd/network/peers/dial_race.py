@@ -9,51 +9,51 @@ from typing import Protocol, TypeVar
 from pkn_protocol.channel.errors import ChannelError
 from pknd.base import log
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.dial import Turn
+from pknd.network.channel.dial import AwaitTurn
 from pknd.network.peers.dial_outcome import DialFailure, explain_failure
 
 K = TypeVar("K")
 STAGGER_SECONDS = 0.25
 
 
-class DialWay(Protocol):
-    def __call__(self, *, turn: Turn) -> Awaitable[Connection]: ...
+class DialAttempt(Protocol):
+    def __call__(self, *, turn: AwaitTurn) -> Awaitable[Connection]: ...
 
 
 async def race_dials(
-    ways: Mapping[K, DialWay],
-    failed: Callable[[K, DialFailure], object],
+    attempts: Mapping[K, DialAttempt],
+    on_failure: Callable[[K, DialFailure], object],
     stagger: Callable[[K], float] = lambda key: STAGGER_SECONDS,
 ) -> Connection | None:
     """Begin the ways in order, each after a pause or a failure. Return None if all have failed."""
     # Of two handshakes at once, the peer might keep the one that this side cancels.
-    handshake = asyncio.Lock()
+    handshake_lock = asyncio.Lock()
 
     async def dial(key: K) -> Connection | None:
         has_turn = False
 
-        async def turn() -> None:
+        async def wait_for_turn() -> None:
             nonlocal has_turn
-            has_turn = await handshake.acquire()
+            has_turn = await handshake_lock.acquire()
 
         try:
-            return await ways[key](turn=turn)
+            return await attempts[key](turn=wait_for_turn)
         except Exception as error:
             if not isinstance(error, ChannelError | OSError):
                 log.failure("peer.dial_fault", error)
-            failed(key, explain_failure(error))
+            on_failure(key, explain_failure(error))
         if has_turn:
-            handshake.release()
+            handshake_lock.release()
         return None
 
-    waiting = list(ways)
+    waiting = list(attempts)
     running: set[asyncio.Task[Connection | None]] = set()
     try:
         while waiting or running:
             if waiting:
                 running.add(asyncio.create_task(dial(waiting.pop(0))))
-            pause = stagger(waiting[0]) if waiting else None
-            done, running = await asyncio.wait(running, timeout=pause, return_when=asyncio.FIRST_COMPLETED)
+            delay = stagger(waiting[0]) if waiting else None
+            done, running = await asyncio.wait(running, timeout=delay, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
                 if connection := task.result():
                     return connection

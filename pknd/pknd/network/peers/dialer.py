@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.dial import Turn
+from pknd.network.channel.dial import AwaitTurn
 from pknd.network.peers.address_book import Address, AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 from pknd.network.peers.dial_plan import Dial, DialPlan, Key, Target
@@ -25,9 +25,9 @@ from pknd.network.peers.mdns import MAX_INSTANCES, FoundInstance, blinded_id
 
 _MIN_WAIT_SECONDS = 0.02
 _MAX_WAIT_SECONDS = 60.0
-_OUTDATED_SECONDS = 1.0
+_OUTDATED_DIAL_SECONDS = 1.0
 """A dial that news has outdated may last so long, since it may be about to succeed."""
-GUEST_SECONDS = 20.0
+GUEST_GRACE_SECONDS = 20.0
 """A stranger or newcomer who is one too many stays so long, since they may have an invitation."""
 
 
@@ -36,9 +36,11 @@ class DialerNetwork(Protocol):
 
     def is_connected(self, device: DeviceId) -> bool: ...
 
-    def check(self, device: DeviceId) -> None: ...
+    def check_connection(self, device: DeviceId) -> None: ...
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None, turn: Turn) -> Connection:
+    async def dial(
+        self, host: str, port: int, *, expected: DeviceId | None, await_turn: AwaitTurn
+    ) -> Connection:
         """Connect to a device; raises ChannelError, OSError, TimeoutError."""
         ...
 
@@ -49,232 +51,254 @@ class DialerNetwork(Protocol):
 class Dialer:
     """Dialer that keeps a good set of neighbours connected.
 
-    `clock` gives seconds, `random` a number in 0 to 1, `known` the devices that were met before. `describe`
+    `clock` gives seconds, `random` a number in 0 to 1, `known_devices` the devices that were met before.
+    `describe`
     gives the facts about a device that count for the choice. `found_by` has the way in which each dialled
-    device was found. Targets that it `shuns` are not dialled. `wall` gives ms since 1970. `misfiled` is told
+    device was found. Targets that it `is_excluded` are not dialled. `wall_clock` gives ms since 1970.
+    `on_wrong_device` is told
     of a device, an unproven address of it, and the other device that has answered there.
     """
 
     def __init__(
         self,
-        me: DeviceId,
-        connections: DialerNetwork,
+        own_device: DeviceId,
+        network: DialerNetwork,
         *,
         clock: Callable[[], float],
         random: Callable[[], float],
-        known: Callable[[], list[DeviceId]],
+        known_devices: Callable[[], list[DeviceId]],
         describe: Callable[[DeviceId], NeighbourCandidate[Key]] = NeighbourCandidate,
         limits: ViewLimits | None = None,
-        shuns: Callable[[Key], bool] = lambda key: False,
-        wall: Callable[[], int] = int,
-        misfiled: Callable[[DeviceId, Address, DeviceId], object] = lambda device, address, other: None,
+        is_excluded: Callable[[Key], bool] = lambda key: False,
+        wall_clock: Callable[[], int] = int,
+        on_wrong_device: Callable[[DeviceId, Address, DeviceId], object] = lambda device, address, other: (
+            None
+        ),
     ) -> None:
-        self._misfiled = misfiled
-        self._shuns = shuns
+        self._on_wrong_device = on_wrong_device
+        self._is_excluded = is_excluded
         self.found_by: dict[DeviceId, str] = {}
-        self._me = me
-        self._wall = wall
-        self._running: dict[Key, tuple[asyncio.Timeout, float]] = {}
+        self._own_device = own_device
+        self._wall_clock = wall_clock
+        self._dial_timers: dict[Key, tuple[asyncio.Timeout, float]] = {}
         """The timer of each dial, and its earliest end by the event loop's clock."""
-        self._connections = connections
+        self._network = network
         self._clock = clock
-        self._known = known
+        self._known_devices = known_devices
         self._describe = describe
-        self._plan = DialPlan(me, random=random)
-        self._neighbours: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
-        self._too_many: dict[DeviceId, None] = {}
-        self._arriving: set[DeviceId] = set()
-        """Dialled devices that `met` has not heard of yet. They take a place already."""
-        self._crowded: set[DeviceId] = set()
-        self._guests: dict[DeviceId, float] = {}
-        self._blinded: FIFOCache[str, bytes] = FIFOCache(MAX_INSTANCES)
-        self._owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(MAX_INSTANCES)
-        """The device of each announcement, and the state of `known` when it was sought."""
-        self._awaited: list[Collection[DeviceId]] = []
-        self._turn = asyncio.Event()
+        self._plan = DialPlan(own_device, random=random)
+        self._neighbourhood: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
+        self._surplus_devices: dict[DeviceId, None] = {}
+        self._arriving_devices: set[DeviceId] = set()
+        """Dialled devices that `on_connected` has not heard of yet. They take a place already."""
+        self._crowded_devices: set[DeviceId] = set()
+        self._guest_deadlines: dict[DeviceId, float] = {}
+        self._blinded_ids: FIFOCache[str, bytes] = FIFOCache(MAX_INSTANCES)
+        self._instance_owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(
+            MAX_INSTANCES
+        )
+        """The device of each announcement, and the state of `known_devices` when it was sought."""
+        self._awaited_devices: list[Collection[DeviceId]] = []
+        self._round_ended = asyncio.Event()
         self._wake = Wakeup()
 
-    def seen(self, found: FoundInstance) -> None:
+    def on_announcement(self, announcement: FoundInstance) -> None:
         """Note an announcement by mDNS, also a repeated one."""
-        if blinded_id(self._me, _name(found.instance)) == found.blinded:
+        if blinded_id(self._own_device, _instance_label(announcement.instance)) == announcement.blinded_id:
             return
-        is_new = found.instance not in self._blinded
-        self._blinded[found.instance] = found.blinded
-        addresses = tuple((address, found.port) for address in found.addresses)
-        device = self._recognise(found.instance, found.blinded)
-        target = self._plan.targets.get(device or found.instance)
-        if device and target and target.instance not in (None, found.instance):
+        is_new = announcement.instance not in self._blinded_ids
+        self._blinded_ids[announcement.instance] = announcement.blinded_id
+        addresses = tuple((address, announcement.port) for address in announcement.addresses)
+        device = self._recognise_device(announcement.instance, announcement.blinded_id)
+        target = self._plan.targets.get(device or announcement.instance)
+        if device and target and target.instance not in (None, announcement.instance):
             # It has slept or moved, and may be unable to dial this side.
-            self._connections.check(device)
-        changed = self._plan.instance(found.instance, device, addresses, self._clock())
-        if is_new or changed:
+            self._network.check_connection(device)
+        has_changed = self._plan.on_announcement(announcement.instance, device, addresses, self._clock())
+        if is_new or has_changed:
             # A peer that dialled us has known addresses, but its announcement may be new.
-            log.event("peer.found", LogLevel.DEBUG, instance=_name(found.instance), known=device is not None)
-        if changed:
-            self._cut_short(device or found.instance)
-        if self._is_missed(device or found.instance) or changed:
+            log.event(
+                "peer.found",
+                LogLevel.DEBUG,
+                instance=_instance_label(announcement.instance),
+                known=device is not None,
+            )
+        if has_changed:
+            self._expire_dial(device or announcement.instance)
+        if self._is_unreached(device or announcement.instance) or has_changed:
             self._wake.set()
 
-    def gone(self, instance: str) -> None:
+    def forget_instance(self, instance: str) -> None:
         """Forget an instance that has left."""
-        log.event("peer.gone", LogLevel.DEBUG, instance=_name(instance))
-        self._blinded.pop(instance, None)
-        self._plan.gone(instance)
+        log.event("peer.gone", LogLevel.DEBUG, instance=_instance_label(instance))
+        self._blinded_ids.pop(instance, None)
+        self._plan.forget_instance(instance)
 
-    def origin(self, device: DeviceId) -> str | None:
+    def discovery_method(self, device: DeviceId) -> str | None:
         """Say how a device was found in this run; None if it was neither dialled nor announced."""
         if device in self.found_by:
             return self.found_by[device]
-        announced = any(blinded_id(device, _name(name)) == seen for name, seen in self._blinded.items())
-        return "mdns" if announced else None
+        is_announced = any(
+            blinded_id(device, _instance_label(name)) == blinded
+            for name, blinded in self._blinded_ids.items()
+        )
+        return "mdns" if is_announced else None
 
-    def remember(self, device: DeviceId, addresses: Iterable[Address], found: str) -> None:
+    def add_addresses(self, device: DeviceId, addresses: Iterable[Address], found_by: str) -> None:
         """Add addresses of a device, which all have one origin."""
-        self.add(device, [AddressEntry(address, found) for address in addresses], found)
+        self.add_entries(device, [AddressEntry(address, found_by) for address in addresses], found_by)
 
-    def add(self, device: DeviceId, entries: Collection[AddressEntry], found: str) -> None:
-        if entries and self._plan.add(device, entries, found, self._clock()):
+    def add_entries(self, device: DeviceId, entries: Collection[AddressEntry], found_by: str) -> None:
+        if entries and self._plan.add_addresses(device, entries, found_by, self._clock()):
             self._wake.set()
 
     def retry_all(self, *, has_moved: bool = False) -> None:
         """Dial everybody soon. After a change of network, the dials in progress lead nowhere."""
         self._plan.retry_all(self._clock())
-        for key in self._running if has_moved else ():
-            self._cut_short(key)
+        for key in self._dial_timers if has_moved else ():
+            self._expire_dial(key)
         self._wake.set()
 
     def retry_now(self) -> None:
         """Dial some friends and colleagues before their pause is over, since the user waits."""
         if self._plan.retry_now(
-            lambda device: self._is_missed(device) and self._describe(device).near, self._clock()
+            lambda device: self._is_unreached(device) and self._describe(device).near, self._clock()
         ):
             self._wake.set()
 
-    def _cut_short(self, key: Key) -> None:
-        if key in self._running and (timer := self._running[key][0]).when() is None:
-            timer.reschedule(self._running[key][1])
+    def _expire_dial(self, key: Key) -> None:
+        if key in self._dial_timers and (timer := self._dial_timers[key][0]).when() is None:
+            timer.reschedule(self._dial_timers[key][1])
 
-    def _is_missed(self, key: Key) -> bool:
+    def _is_unreached(self, key: Key) -> bool:
         target = self._plan.targets.get(key)
-        is_connected = isinstance(key, bytes) and self._connections.is_connected(key)
+        is_connected = isinstance(key, bytes) and self._network.is_connected(key)
         return target is not None and target.outcome is DialOutcome.FAILED and not is_connected
 
     def settled_instances(self) -> set[str | None]:
         """List the instances whose answer would tell nothing new."""
-        return {target.instance for key, target in self._plan.targets.items() if not self._is_missed(key)}
+        return {target.instance for key, target in self._plan.targets.items() if not self._is_unreached(key)}
 
-    def unreached(self) -> dict[Key, Target]:
+    def unreached_targets(self) -> dict[Key, Target]:
         """List the targets that are announced on this network, and whose last dial has failed."""
         targets = self._plan.targets.items()
-        return {key: t for key, t in targets if t.heard is not None and t.failures and self._is_missed(key)}
+        return {
+            key: target
+            for key, target in targets
+            if target.announced_at is not None and target.failures and self._is_unreached(key)
+        }
 
-    def met(self, device: DeviceId) -> None:
+    def on_connected(self, device: DeviceId) -> None:
         """Note a new connection, in either direction."""
-        is_full = len(self._neighbours.neighbours) >= self._neighbours.limits.most
-        if device in self._arriving:
+        is_full = len(self._neighbourhood.neighbours) >= self._neighbourhood.limits.most
+        if device in self._arriving_devices:
             self._wake.set()
-        self._place(device, may_be_guest=is_full)
+        self._admit_neighbour(device, may_be_guest=is_full)
 
-    def _place(self, device: DeviceId, *, may_be_guest: bool) -> None:
-        self._arriving.discard(device)
-        gone = self._neighbours.connected(self._describe(device))
-        if isinstance(gone, bytes):
-            self._neighbours.disconnected(gone)
-            if may_be_guest and (gone == device or not self._describe(DeviceId(gone)).near):
-                self._guests[DeviceId(gone)] = self._clock() + GUEST_SECONDS
+    def _admit_neighbour(self, device: DeviceId, *, may_be_guest: bool) -> None:
+        self._arriving_devices.discard(device)
+        evicted = self._neighbourhood.connected(self._describe(device))
+        if isinstance(evicted, bytes):
+            self._neighbourhood.disconnected(evicted)
+            if may_be_guest and (evicted == device or not self._describe(DeviceId(evicted)).near):
+                self._guest_deadlines[DeviceId(evicted)] = self._clock() + GUEST_GRACE_SECONDS
             else:
-                self._too_many[DeviceId(gone)] = None
+                self._surplus_devices[DeviceId(evicted)] = None
             self._wake.set()
 
-    def lost(self, device: DeviceId, *, refused: bool = False, crowded: bool = False) -> None:
+    def on_disconnected(self, device: DeviceId, *, refused: bool = False, crowded: bool = False) -> None:
         """Note the end of a connection. The next dial is soon, or later if one side refused the other.
 
         A near device that was merely `crowded` is dialled again once no other near one is connected.
         """
-        self._neighbours.disconnected(device)
-        self._too_many.pop(device, None)
-        self._guests.pop(device, None)
-        self._arriving.discard(device)
-        self._plan.lost(device, self._clock(), refused=refused)
-        self._crowded.discard(device)
+        self._neighbourhood.disconnected(device)
+        self._surplus_devices.pop(device, None)
+        self._guest_deadlines.pop(device, None)
+        self._arriving_devices.discard(device)
+        self._plan.on_disconnected(device, self._clock(), refused=refused)
+        self._crowded_devices.discard(device)
         if crowded and self._describe(device).near:
-            self._crowded.add(device)
-        if self._crowded and not any(self._candidate(one).near for one in self._neighbours.neighbours):
-            while self._crowded:
-                self._plan.end_refusal(self._crowded.pop(), self._clock())
+            self._crowded_devices.add(device)
+        if self._crowded_devices and not any(
+            self._describe_target(neighbour).near for neighbour in self._neighbourhood.neighbours
+        ):
+            while self._crowded_devices:
+                self._plan.shorten_refusal_backoff(self._crowded_devices.pop(), self._clock())
         self._wake.set()
 
-    def people_changed(self, wanted: Collection[AuthorId]) -> None:
+    def on_people_changed(self, wanted_authors: Collection[AuthorId]) -> None:
         """Choose neighbours again, after the wanted or trusted authors have changed."""
-        self._neighbours.wanted(wanted)
-        for key in list(self._neighbours.neighbours):
+        self._neighbourhood.wanted(wanted_authors)
+        for key in list(self._neighbourhood.neighbours):
             if isinstance(key, bytes):
-                self._neighbours.describe(self._describe(DeviceId(key)))
+                self._neighbourhood.describe(self._describe(DeviceId(key)))
         self._wake.set()
 
-    def book(self, key: Key) -> AddressBook:
+    def address_book(self, key: Key) -> AddressBook:
         target = self._plan.targets.get(key)
-        return AddressBook() if target is None else target.book
+        return AddressBook() if target is None else target.address_book
 
     async def dial_now(self, device: DeviceId) -> None:
         """Dial a device whatever its pause, also beside a relayed connection."""
-        await self._race(Dial(device, self.book(device).to_dial(), device, ""), set())
+        await self._race_addresses(
+            Dial(device, self.address_book(device).addresses_to_dial(), device, ""), set()
+        )
 
-    async def dials_ended(self, devices: Collection[DeviceId]) -> None:
+    async def wait_for_dials(self, devices: Collection[DeviceId]) -> None:
         """Wait until each of these devices is connected or out of reach.
 
         Planned dials count too, since the first one and the one after a lost connection begin after a pause.
         """
-        self._awaited.append(devices)
+        self._awaited_devices.append(devices)
         self._wake.set()
         try:
             while any(
-                self._plan.is_untried(one, self._clock()) and not self._connections.is_connected(one)
-                for one in devices
+                self._plan.is_untried(device, self._clock()) and not self._network.is_connected(device)
+                for device in devices
             ):
-                await self._turn.wait()
+                await self._round_ended.wait()
         finally:
-            self._awaited.remove(devices)
+            self._awaited_devices.remove(devices)
 
     async def run(self) -> None:
         """Dial the devices that are due, as long as the daemon runs."""
         async with asyncio.TaskGroup() as tasks:
             while True:
                 now = self._clock()
-                for name in self._plan.unknown_due(now):
-                    if (device := self._recognise(name, self._blinded.get(name, b""))) is not None:
-                        self._plan.recognised(name, device, now)
-                for device in [one for one, until in self._guests.items() if until <= now]:
-                    del self._guests[device]
-                    self._place(device, may_be_guest=False)
-                while self._too_many:
-                    device, _ = self._too_many.popitem()
-                    await self._connections.drop(device, "too many neighbours")
-                for dial in self._plan.begin(now, self._connections.is_connected, self._choose):
+                for name in self._plan.due_unknown_instances(now):
+                    if (device := self._recognise_device(name, self._blinded_ids.get(name, b""))) is not None:
+                        self._plan.identify_instance(name, device, now)
+                for device in [guest for guest, deadline in self._guest_deadlines.items() if deadline <= now]:
+                    del self._guest_deadlines[device]
+                    self._admit_neighbour(device, may_be_guest=False)
+                while self._surplus_devices:
+                    device, _ = self._surplus_devices.popitem()
+                    await self._network.drop(device, "too many neighbours")
+                for dial in self._plan.begin_dials(now, self._network.is_connected, self._choose_targets):
                     tasks.create_task(self._dial(dial))
-                self._turn.set()
-                self._turn.clear()
-                await self._wait(now)
+                self._round_ended.set()
+                self._round_ended.clear()
+                await self._wait_until_due(now)
 
-    def _choose(self, ready: list[Key], under_way: list[Key], later: int) -> list[Key]:
-        ready = [key for key in ready if not self._shuns(key)]
+    def _choose_targets(self, ready: list[Key], in_progress: list[Key], later_count: int) -> list[Key]:
+        ready = [key for key in ready if not self._is_excluded(key)]
         # A device that somebody waits for is dialled even if there are enough neighbours.
-        awaited = [key for key in ready if any(key in devices for devices in self._awaited)]
-        return awaited + self._neighbours.choose(
-            [self._candidate(key) for key in ready if key not in awaited],
-            [self._candidate(key) for key in (*awaited, *under_way, *self._arriving)],
-            later,
+        awaited = [key for key in ready if any(key in devices for devices in self._awaited_devices)]
+        return awaited + self._neighbourhood.choose(
+            [self._describe_target(key) for key in ready if key not in awaited],
+            [self._describe_target(key) for key in (*awaited, *in_progress, *self._arriving_devices)],
+            later_count,
             self._clock(),
         )
 
-    def _candidate(self, key: Key) -> NeighbourCandidate[Key]:
+    def _describe_target(self, key: Key) -> NeighbourCandidate[Key]:
         return self._describe(DeviceId(key)) if isinstance(key, bytes) else NeighbourCandidate(key)
 
-    async def _wait(self, now: float) -> None:
-        due = self._plan.next_due(self._connections.is_connected)
-        wait = _MAX_WAIT_SECONDS if due is None else due - now
-        wait = min([wait, *(until - now for until in self._guests.values())])
-        await self._wake.wait(min(max(wait, _MIN_WAIT_SECONDS), _MAX_WAIT_SECONDS))
+    async def _wait_until_due(self, now: float) -> None:
+        due = self._plan.next_due_time(self._network.is_connected)
+        seconds = _MAX_WAIT_SECONDS if due is None else due - now
+        seconds = min([seconds, *(deadline - now for deadline in self._guest_deadlines.values())])
+        await self._wake.wait(min(max(seconds, _MIN_WAIT_SECONDS), _MAX_WAIT_SECONDS))
 
     async def _dial(self, dial: Dial) -> None:
         outcomes = {DialOutcome.FAILED}
@@ -282,27 +306,34 @@ class Dialer:
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(None) as timer:
-                    self._running[dial.key] = timer, asyncio.get_running_loop().time() + _OUTDATED_SECONDS
-                    device = await self._race(dial, outcomes)
+                    self._dial_timers[dial.key] = (
+                        timer,
+                        asyncio.get_running_loop().time() + _OUTDATED_DIAL_SECONDS,
+                    )
+                    device = await self._race_addresses(dial, outcomes)
         finally:
-            del self._running[dial.key]
+            del self._dial_timers[dial.key]
             if device is None or device != dial.key:
-                self._neighbours.gave_up(dial.key)
-            answers = (DialOutcome.DUPLICATE, DialOutcome.REFUSED, DialOutcome.FAILED)
-            outcome = DialOutcome.CONNECTED if device else next(filter(outcomes.__contains__, answers))
-            self._plan.finished(dial, outcome, self._clock(), device=device)
+                self._neighbourhood.gave_up(dial.key)
+            precedence = (DialOutcome.DUPLICATE, DialOutcome.REFUSED, DialOutcome.FAILED)
+            outcome = DialOutcome.CONNECTED if device else next(filter(outcomes.__contains__, precedence))
+            self._plan.on_dial_finished(dial, outcome, self._clock(), device=device)
             self._wake.set()
         if device is not None:
-            self.found_by.setdefault(device, dial.found)
-            if self._connections.is_connected(device) and device not in self._neighbours.neighbours:
-                self._arriving.add(device)
+            self.found_by.setdefault(device, dial.found_by)
+            if self._network.is_connected(device) and device not in self._neighbourhood.neighbours:
+                self._arriving_devices.add(device)
 
-    async def _race(self, dial: Dial, outcomes: set[DialOutcome]) -> DeviceId | None:
-        def failed(address: Address, failure: DialFailure) -> None:
+    async def _race_addresses(self, dial: Dial, outcomes: set[DialOutcome]) -> DeviceId | None:
+        def on_failure(address: Address, failure: DialFailure) -> None:
             outcomes.add(failure.outcome)
-            self._plan.failed_at(dial.key, address, failure, self._wall())
-            if dial.expected and failure.answered and self.book(dial.key).is_unproven(address):
-                self._misfiled(dial.expected, address, failure.answered)
+            self._plan.on_address_failed(dial.key, address, failure, self._wall_clock())
+            if (
+                dial.expected_device
+                and failure.answering_device
+                and self.address_book(dial.key).is_unproven(address)
+            ):
+                self._on_wrong_device(dial.expected_device, address, failure.answering_device)
             refused = failure.outcome is DialOutcome.REFUSED
             log.event(
                 "peer.refused" if refused else "peer.not_reached",
@@ -312,21 +343,26 @@ class Dialer:
                 reason=failure.problem,
             )
 
-        ways = {to: partial(self._connections.dial, *to, expected=dial.expected) for to in dial.addresses}
-        connection = await race_dials(ways, failed)
+        attempts = {
+            address: partial(self._network.dial, *address, expected=dial.expected_device)
+            for address in dial.addresses
+        }
+        connection = await race_dials(attempts, on_failure)
         return None if connection is None else connection.peer.device
 
-    def _recognise(self, instance: str, blinded: bytes) -> DeviceId | None:
+    def _recognise_device(self, instance: str, blinded: bytes) -> DeviceId | None:
         """Find the device of an announcement. A search hashes every known device, so its result is kept."""
-        owner, searched = self._owners.get((instance, blinded), (None, None))
+        owner, searched_state = self._instance_owners.get((instance, blinded), (None, None))
         if owner is None:
-            known, name = self._known(), _name(instance)
+            known_devices, name = self._known_devices(), _instance_label(instance)
             # A new device comes last, also when it pushes out another.
-            if searched != (state := (len(known), known[-1:])):
-                owner = next((device for device in known if blinded_id(device, name) == blinded), None)
-                self._owners[instance, blinded] = owner, state
+            if searched_state != (state := (len(known_devices), known_devices[-1:])):
+                owner = next(
+                    (device for device in known_devices if blinded_id(device, name) == blinded), None
+                )
+                self._instance_owners[instance, blinded] = owner, state
         return owner
 
 
-def _name(instance: str) -> str:
+def _instance_label(instance: str) -> str:
     return instance.partition(".")[0]

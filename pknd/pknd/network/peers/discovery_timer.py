@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable
 
 from pknd.base.wakeup import Wakeup
 
-ASK_SECONDS = 10.0
-WAITING_SECONDS = 600.0
-RECHECK_SECONDS = 4 * ASK_SECONDS
+SEARCH_INTERVAL_SECONDS = 10.0
+USER_WAIT_SECONDS = 600.0
+RECHECK_SECONDS = 4 * SEARCH_INTERVAL_SECONDS
 """Time for the questions that tell whether a neighbour has left."""
 _MAX_INTERVAL_SECONDS = 3600.0
 
@@ -17,28 +17,28 @@ _MAX_INTERVAL_SECONDS = 3600.0
 class DiscoveryTimer:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._until = clock() + WAITING_SECONDS
+        self._waiting_until = clock() + USER_WAIT_SECONDS
         self.wake = Wakeup()
 
     @property
-    def is_waiting(self) -> bool:
-        return self._clock() < self._until
+    def is_user_waiting(self) -> bool:
+        return self._clock() < self._waiting_until
 
-    def renew(self, seconds: float = WAITING_SECONDS) -> None:
+    def renew(self, seconds: float = USER_WAIT_SECONDS) -> None:
         """Note a sign that the user waits for a peer."""
-        self._until = max(self._until, self._clock() + seconds)
+        self._waiting_until = max(self._waiting_until, self._clock() + seconds)
         self.wake.set()
 
     async def run(self, search: Callable[[], None], expects_guests: Callable[[], Awaitable[bool]]) -> None:
         """Call `search` after each pause, as long as the daemon runs."""
-        pause = ASK_SECONDS
+        interval = SEARCH_INTERVAL_SECONDS
         while True:
-            pause = min(2 * pause, _MAX_INTERVAL_SECONDS)
-            due = self._clock() + pause
-            await asyncio.sleep(ASK_SECONDS)
+            interval = min(2 * interval, _MAX_INTERVAL_SECONDS)
+            due = self._clock() + interval
+            await asyncio.sleep(SEARCH_INTERVAL_SECONDS)
             while self._clock() < due:
-                if self.is_waiting or await expects_guests():
-                    pause = ASK_SECONDS
+                if self.is_user_waiting or await expects_guests():
+                    interval = SEARCH_INTERVAL_SECONDS
                     break
                 await self.wake.wait(due - self._clock())
             search()

@@ -23,13 +23,13 @@ MAX_DEVICES_WITH_AUTHORS = 256
 class KnownDevices:
     """Bounded list of devices with their authors.
 
-    When it is full, the device that was met longest ago goes. Those that `is_kept` go last, so a stranger
-    with ever new keys pushes out only strangers.
+    When it is full, the device that was met longest ago goes. Those that `is_protected` go last, so a
+    stranger with ever new keys pushes out only strangers.
     """
 
-    def __init__(self, most: int, is_kept: Callable[[DeviceId, AuthorId | None], bool]) -> None:
-        self._most = most
-        self._is_kept = is_kept
+    def __init__(self, limit: int, is_protected: Callable[[DeviceId, AuthorId | None], bool]) -> None:
+        self._limit = limit
+        self._is_protected = is_protected
         self._authors: dict[DeviceId, AuthorId | None] = {}
         """The device that was met last comes last."""
 
@@ -39,15 +39,19 @@ class KnownDevices:
     def __len__(self) -> int:
         return len(self._authors)
 
-    def author(self, device: DeviceId) -> AuthorId | None:
+    def author_of(self, device: DeviceId) -> AuthorId | None:
         return self._authors.get(device)
 
-    def met(self, device: DeviceId, author: AuthorId | None) -> None:
+    def add(self, device: DeviceId, author: AuthorId | None) -> None:
         self._authors.pop(device, None)
-        if len(self._authors) >= self._most:
+        if len(self._authors) >= self._limit:
             oldest = next(iter(self._authors))
-            others = (one for one, whose in self._authors.items() if not self._is_kept(one, whose))
-            del self._authors[next(others, oldest)]
+            unprotected = (
+                known_device
+                for known_device, known_author in self._authors.items()
+                if not self._is_protected(known_device, known_author)
+            )
+            del self._authors[next(unprotected, oldest)]
         self._authors[device] = author
 
 
@@ -59,52 +63,54 @@ class NeighbourCandidates:
         people: People,
         sync: Sync,
         network: Network,
-        uninformed: Callable[[], frozenset[AuthorId]] = frozenset,
+        uninformed_members: Callable[[], frozenset[AuthorId]] = frozenset,
     ) -> None:
-        self._uninformed = uninformed
+        self._uninformed_members = uninformed_members
         """Members of a team that the user is out of, who may not have heard of a removal."""
         self._people = people
         self._sync = sync
         self._network = network
-        self._devices = KnownDevices(MAX_PEERS, self._is_kept)
-        self._held_by: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MAX_DEVICES_WITH_AUTHORS)
+        self._devices = KnownDevices(MAX_PEERS, self._is_protected)
+        self._stored_authors: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MAX_DEVICES_WITH_AUTHORS)
         """Authors whose records a device keeps, as far as it was a neighbour."""
 
     def devices(self) -> list[DeviceId]:
         return list(self._devices)
 
-    def met(self, device: DeviceId, author: AuthorId | None) -> None:
-        self._devices.met(device, author)
+    def add_device(self, device: DeviceId, author: AuthorId | None) -> None:
+        self._devices.add(device, author)
 
-    def author(self, key: Key) -> AuthorId | None:
-        return self._devices.author(DeviceId(key)) if isinstance(key, bytes) else None
+    def author_of(self, key: Key) -> AuthorId | None:
+        return self._devices.author_of(DeviceId(key)) if isinstance(key, bytes) else None
 
     def describe(self, device: DeviceId) -> NeighbourCandidate[Key]:
         """Describe a device to the dialer. It has the records of its author and of common circles."""
-        author, view = self._devices.author(device), self._people.view
+        author, view = self._devices.author_of(device), self._people.view
         if author is None:
             return NeighbourCandidate(device)
-        holds = self._held_by.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset())
-        for people in map(view.members, view.circles):
-            if author in people:
+        stored_authors = (
+            self._stored_authors.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset())
+        )
+        for members in map(view.members, view.circles):
+            if author in members:
                 # No copy in the usual case, since the dialer describes hundreds of colleagues in each turn.
-                holds = people if holds <= people else holds | people
+                stored_authors = members if stored_authors <= members else stored_authors | members
         return NeighbourCandidate(
             device,
             trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
-            near=author in view.neighbours or author in self._uninformed(),
-            holds=holds,
+            near=author in view.neighbours or author in self._uninformed_members(),
+            holds=stored_authors,
             sections=view.shared_sections.get(author, frozenset()),
             picked=author in view.picked,
         )
 
-    async def learn(self) -> None:
+    async def update_stored_authors(self) -> None:
         """Remember whose records the present neighbours keep, for the next choice."""
         for device in self._sync.peers():
-            held = self._sync.held_by(device)
-            if held:
-                self._held_by[device] = held
+            authors = self._sync.exchanged_authors(device)
+            if authors:
+                self._stored_authors[device] = authors
             await asyncio.sleep(0)
 
-    def _is_kept(self, device: DeviceId, author: AuthorId | None) -> bool:
+    def _is_protected(self, device: DeviceId, author: AuthorId | None) -> bool:
         return self._network.is_connected(device) or author in self._people.view.neighbours

@@ -15,11 +15,11 @@ POLL_SECONDS = 5.0
 """A change is acted upon within 15 s: at the next poll, with time to spare for the announcement."""
 _SETTLE_SECONDS = 0.3
 """Routes and further addresses follow a new address."""
-SLEPT_SECONDS = 10.0
+SLEEP_THRESHOLD_SECONDS = 10.0
 """Drift of the two clocks between two polls that means sleep, or a clock that was set."""
 
-ADDRESSES = "addresses"
-SLEPT = "slept"
+REASON_ADDRESSES = "addresses"
+REASON_SLEPT = "slept"
 
 
 class NetworkState:
@@ -27,80 +27,86 @@ class NetworkState:
 
     def __init__(self, addresses: Iterable[str], *, wall: float, monotonic: float) -> None:
         self._addresses = frozenset(addresses)
-        self._wall = wall
-        self._monotonic = monotonic
+        self._wall_time = wall
+        self._monotonic_time = monotonic
 
-    def look(
+    def detect_change(
         self, addresses: Iterable[str], *, wall: float, monotonic: float, expected_seconds: float
     ) -> str | None:
         """Say what has changed since the last look, which should be `expected_seconds` ago; None: nothing."""
-        seen = frozenset(addresses)
+        current_addresses = frozenset(addresses)
         # Linux and macOS stop the monotonic clock during sleep. On other systems this look is late.
-        asleep = (wall - self._wall) - (monotonic - self._monotonic)
-        late = monotonic - self._monotonic - expected_seconds
-        others = seen != self._addresses
-        self._addresses, self._wall, self._monotonic = seen, wall, monotonic
-        if others:
-            return ADDRESSES
-        return SLEPT if abs(asleep) > SLEPT_SECONDS or late > SLEPT_SECONDS else None
+        sleep_seconds = (wall - self._wall_time) - (monotonic - self._monotonic_time)
+        late_seconds = monotonic - self._monotonic_time - expected_seconds
+        have_addresses_changed = current_addresses != self._addresses
+        self._addresses, self._wall_time, self._monotonic_time = current_addresses, wall, monotonic
+        if have_addresses_changed:
+            return REASON_ADDRESSES
+        return (
+            REASON_SLEPT
+            if abs(sleep_seconds) > SLEEP_THRESHOLD_SECONDS or late_seconds > SLEEP_THRESHOLD_SECONDS
+            else None
+        )
 
 
 class NetworkWatch:
-    """Regular look at clocks and addresses. `changed` is awaited with the reason of each change."""
+    """Regular look at clocks and addresses. `on_change` is awaited with the reason of each change."""
 
     def __init__(
         self,
         *,
-        wall: Callable[[], float],
-        monotonic: Callable[[], float],
-        addresses: Callable[[], list[str]],
-        changed: Callable[[str], Awaitable[None]],
+        wall_clock: Callable[[], float],
+        monotonic_clock: Callable[[], float],
+        list_addresses: Callable[[], list[str]],
+        on_change: Callable[[str], Awaitable[None]],
         poll_seconds: float = POLL_SECONDS,
-        events: Callable[[], socket | None] = lambda: None,
+        open_event_socket: Callable[[], socket | None] = lambda: None,
     ) -> None:
-        self._wall = wall
-        self._monotonic = monotonic
-        self._list = addresses
-        self._changed = changed
+        self._wall_clock = wall_clock
+        self._monotonic_clock = monotonic_clock
+        self._list_addresses = list_addresses
+        self._on_change = on_change
         self._poll_seconds = poll_seconds
-        self._last: list[str] = []
-        self._events = events
+        self._last_addresses: list[str] = []
+        self._open_event_socket = open_event_socket
         self._wake = Wakeup()
 
     async def run(self) -> None:
         """Look at each poll, and when the system reports a change, as long as the daemon runs."""
         loop = asyncio.get_running_loop()
         with ExitStack() as stack:
-            if events := self._events():
-                loop.add_reader(stack.enter_context(events), self._take_event, events)
-                stack.callback(loop.remove_reader, events)
-            await self._watch(must_poll=events is None)
+            if event_socket := self._open_event_socket():
+                loop.add_reader(stack.enter_context(event_socket), self._on_system_event, event_socket)
+                stack.callback(loop.remove_reader, event_socket)
+            await self._watch(must_poll=event_socket is None)
 
-    def _take_event(self, events: socket) -> None:
+    def _on_system_event(self, event_socket: socket) -> None:
         with suppress(OSError):  # An overflow means a change too.
-            events.recv(1)
+            event_socket.recv(1)
         self._wake.set()
 
     async def _watch(self, *, must_poll: bool) -> None:
-        changes = NetworkState(await self._addresses(), wall=self._wall(), monotonic=self._monotonic())
+        state = NetworkState(
+            await self._read_addresses(), wall=self._wall_clock(), monotonic=self._monotonic_clock()
+        )
         while True:
             if is_reported := await self._wake.wait(self._poll_seconds):
                 await asyncio.sleep(_SETTLE_SECONDS)
-            addresses = await self._addresses() if is_reported or must_poll else self._last
-            reason = changes.look(
+            addresses = await self._read_addresses() if is_reported or must_poll else self._last_addresses
+            reason = state.detect_change(
                 addresses,
-                wall=self._wall(),
-                monotonic=self._monotonic(),
+                wall=self._wall_clock(),
+                monotonic=self._monotonic_clock(),
                 expected_seconds=self._poll_seconds,
             )
             if reason is not None:
-                await self._changed(reason)
+                await self._on_change(reason)
 
-    async def _addresses(self) -> list[str]:
+    async def _read_addresses(self) -> list[str]:
         try:
-            self._last = await asyncio.to_thread(self._list)
+            self._last_addresses = await asyncio.to_thread(self._list_addresses)
         except OSError as error:
             # As on a network that is being set up: the next look will tell.
             log.event("network.addresses_unknown", LogLevel.DEBUG, error=str(error))
             asyncio.get_running_loop().call_later(self._poll_seconds, self._wake.set)
-        return self._last
+        return self._last_addresses

@@ -14,7 +14,7 @@ from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pknd.base import log
-from pknd.network.peers.clocks import Clocks
+from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.sync.service import Sync
 from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.people.future_members import future_kinds, has_joined_after, redate_kind
@@ -33,16 +33,21 @@ _CHECK_SECONDS = 60.0
 _GATHER_SECONDS = 1.0
 """Time for further peers to show their clocks, which may contradict the first."""
 _CATCH_UP_SECONDS = 30.0
-_AT_ONCE = 50
+_BATCH_SIZE = 50
 _MAX_NAMED_ITEMS = 5
-_MEMBERS = "a change of members or readers"
-_SUBJECTS = {"profile": "your name", "vouch": "a vouch", "grant": _MEMBERS, "departure": _MEMBERS}
+_MEMBER_CHANGE_LABEL = "a change of members or readers"
+_KIND_LABELS = {
+    "profile": "your name",
+    "vouch": "a vouch",
+    "grant": _MEMBER_CHANGE_LABEL,
+    "departure": _MEMBER_CHANGE_LABEL,
+}
 
 
-class Redating:
-    def __init__(self, env: Environment, people: People, clocks: Clocks, sync: Sync) -> None:
+class DateRepairer:
+    def __init__(self, env: Environment, people: People, clocks: ClockMonitor, sync: Sync) -> None:
         self._env, self._people, self._clocks, self._sync = env, people, clocks, sync
-        self._witnessed = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.CLOCKS)
+        self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.CLOCKS)
 
     async def run(self) -> None:
         env = self._env
@@ -52,10 +57,10 @@ class Redating:
             return bool(future_kinds(db, env, now) or future_items(db, env, now) or replaced_rows(db, now))
 
         while True:
-            await self._witnessed.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
+            await self._wakeup.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
             if await self._may_repair() and await env.store.read(is_due):
                 # Peers may know of an erasure or a removal that forbids the copies.
-                await self._sync.caught_up(_CATCH_UP_SECONDS, compared=True)
+                await self._sync.wait_until_caught_up(_CATCH_UP_SECONDS, compared=True)
                 if await self._may_repair():
                     await self._repair_members()
                     await self._repair_items()
@@ -63,73 +68,78 @@ class Redating:
     async def alerts(self) -> list[Alert]:
         """Name the clocks that disagree, and the changes that peers refuse. Their clocks count for that."""
         env, view = self._env, self._people.view
-        off, witnesses = self._clocks.off_ms() or 0, self._clocks.witnesses()
-        now = env.now() - off
+        clock_offset_ms, witnesses = self._clocks.offset_ms() or 0, self._clocks.agreeing_devices()
+        now = env.now() - clock_offset_ms
 
         def work(db: sqlite3.Connection) -> list[Alert]:
             items = future_items(db, env, now)
-            names = [_SUBJECTS[kind] for kind in future_kinds(db, env, now) if kind in _SUBJECTS]
-            names += (_called(db, item) for item in items[:_MAX_NAMED_ITEMS])
+            names = [_KIND_LABELS[kind] for kind in future_kinds(db, env, now) if kind in _KIND_LABELS]
+            names += (_describe_item(db, item) for item in items[:_MAX_NAMED_ITEMS])
             if not names or (view.neighbours == {view.me} and len(devices_of(db, view.me)) < 2):
-                return self._old_peers(db, now + REFUSED_AHEAD_MS)
-            more = f" and {len(items) - _MAX_NAMED_ITEMS} more" if len(items) > _MAX_NAMED_ITEMS else ""
-            named = ", ".join(dict.fromkeys(names)) + more
-            if off:
+                return self._old_release_alerts(db, now + REFUSED_AHEAD_MS)
+            more_text = f" and {len(items) - _MAX_NAMED_ITEMS} more" if len(items) > _MAX_NAMED_ITEMS else ""
+            listing = ", ".join(dict.fromkeys(names)) + more_text
+            if clock_offset_ms:
                 advice = "correct the clock that is wrong; pkn then sends them again"
-            elif witnesses and not _confirms_clock(db, witnesses, now):
+            elif witnesses and not _is_clock_confirmed(db, witnesses, now):
                 advice = "if today's date is right here, connect to a friend whose clock was never wrong"
             else:
                 advice = "check this computer's clock; pkn sends them again once somebody is online"
             return [
                 Alert(
                     "dated-ahead",
-                    f"others do not see your changes that are dated over a day ahead: {named}",
+                    f"others do not see your changes that are dated over a day ahead: {listing}",
                     advice,
                 )
             ]
 
         return self._clocks.alerts() + await env.store.read(work)
 
-    def _old_peers(self, db: sqlite3.Connection, latest: int) -> list[Alert]:
+    def _old_release_alerts(self, db: sqlite3.Connection, latest_allowed: int) -> list[Alert]:
         """Name the people whose release refuses a record that only the author key could sign again."""
-        view, removed = self._people.view, "SELECT 1 FROM device_retraction WHERE author = ? AND time > ?"
-        if has_joined_after(db, self._env.keys.device, latest):
+        view, removal_query = (
+            self._people.view,
+            "SELECT 1 FROM device_retraction WHERE author = ? AND time > ?",
+        )
+        if has_joined_after(db, self._env.keys.device, latest_allowed):
             subject = "this computer, which was set up"
-        elif db.execute(removed, (view.me, latest)).fetchone():
+        elif db.execute(removal_query, (view.me, latest_allowed)).fetchone():
             subject = "your removal of a computer, which was made"
         else:
             return []
-        old = view.listed(lacking(db, view.neighbours, Ability.DEVICES_OF_ANY_DATE))
-        text = f"the older pkn of {old} ignores {subject} under a wrong date"
-        return [Alert("dated-ahead", text, "ask them to update pkn")] if old else []
+        outdated_people = view.listed(lacking(db, view.neighbours, Ability.DEVICES_OF_ANY_DATE))
+        text = f"the older pkn of {outdated_people} ignores {subject} under a wrong date"
+        return [Alert("dated-ahead", text, "ask them to update pkn")] if outdated_people else []
 
     async def _may_repair(self) -> bool:
         """A clock that is behind makes all records look like ones from the future, so it needs a witness."""
-        env, witnesses = self._env, self._clocks.witnesses()
+        env, witnesses = self._env, self._clocks.agreeing_devices()
         if not witnesses or env.store.pause.is_on:
             return False
-        return await env.store.read(lambda db: _confirms_clock(db, witnesses, env.now()))
+        return await env.store.read(lambda db: _is_clock_confirmed(db, witnesses, env.now()))
 
     async def _repair_members(self) -> None:
         env = self._env
         removal = await env.store.write(lambda db: remove_records(db, replaced_rows(db, env.now())))
         kinds = await env.store.read(lambda db: future_kinds(db, env, env.now()))
-        done = [kind for kind in kinds if await self._write(partial(redate_kind, env=env, kind=kind))]
-        if done or removal.records:
-            log.event("clock.redated", kinds=" ".join(done))
+        repaired_kinds = [
+            kind for kind in kinds if await self._try_repair(partial(redate_kind, env=env, kind=kind))
+        ]
+        if repaired_kinds or removal.records:
+            log.event("clock.redated", kinds=" ".join(repaired_kinds))
             await self._people.circles_changed(())
-        if "device" in done or "grant" in done:
+        if "device" in repaired_kinds or "grant" in repaired_kinds:
             # Peers remember what they have refused, and get past keys once a connection.
             self._sync.reconnect()
 
     async def _repair_items(self) -> None:
         env = self._env
-        for some in parts(await env.store.read(lambda db: future_items(db, env, env.now())), _AT_ONCE):
-            writes = (self._write(partial(redate, env=env, item=item)) for item in some)
-            if await self._may_repair() and (done := sum(await asyncio.gather(*writes))):
-                log.event("clock.redated", items=done)
+        for batch in parts(await env.store.read(lambda db: future_items(db, env, env.now())), _BATCH_SIZE):
+            writes = (self._try_repair(partial(redate, env=env, item=item)) for item in batch)
+            if await self._may_repair() and (repaired_count := sum(await asyncio.gather(*writes))):
+                log.event("clock.redated", items=repaired_count)
 
-    async def _write(self, repair: Callable[[sqlite3.Connection], list[Record]]) -> bool:
+    async def _try_repair(self, repair: Callable[[sqlite3.Connection], list[Record]]) -> bool:
         try:
             self._sync.announce(await self._env.store.write(repair))
         except (NotRepeated, RecordError, BadEncoding, DiskFull):
@@ -138,21 +148,23 @@ class Redating:
         return True
 
 
-def _confirms_clock(db: sqlite3.Connection, witnesses: Mapping[DeviceId, AuthorId], now: int) -> bool:
+def _is_clock_confirmed(db: sqlite3.Connection, witnesses: Mapping[DeviceId, AuthorId], now: int) -> bool:
     """Tell whether a device that agrees with this clock shows no sign of being behind too.
 
     Two slow clocks see its whole history lie ahead. Two that were fast leave a short, distant stretch.
     """
     query = "SELECT min(time), max(time) FROM record WHERE author = ? AND time > ? AND signer = ?"
-    latest = now + REFUSED_AHEAD_MS
+    latest_allowed = now + REFUSED_AHEAD_MS
     for device, author in witnesses.items():
-        first, last = db.execute(query, (author, latest, device)).fetchone()
-        if not has_joined_after(db, device, latest) and (first is None or last - first < first - latest):
+        first, last = db.execute(query, (author, latest_allowed, device)).fetchone()
+        if not has_joined_after(db, device, latest_allowed) and (
+            first is None or last - first < first - latest_allowed
+        ):
             return True
     return False
 
 
-def _called(db: sqlite3.Connection, item: Cid | None) -> str:
+def _describe_item(db: sqlite3.Connection, item: Cid | None) -> str:
     if item is None:
         return "folders"
     title = state_of(db, item).wording.title

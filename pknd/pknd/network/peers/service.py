@@ -33,12 +33,12 @@ from pkn_protocol.sync.facts import Progress
 from pknd.base.errors import DomainError
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.route import Way
+from pknd.network.channel.route import RouteKind
 from pknd.network.channel.tunnels import ProxyFailed
 from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
-from pknd.network.peers.discovery_timer import RECHECK_SECONDS, WAITING_SECONDS, DiscoveryTimer
+from pknd.network.peers.discovery_timer import RECHECK_SECONDS, USER_WAIT_SECONDS, DiscoveryTimer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.sync.service import Sync
@@ -55,7 +55,7 @@ from pknd.storage.store.social.people import author_of, devices_of
 
 _MIN_PREFIX_CHARS = 8
 _MAX_NAMED_PEERS = 3
-CONNECT_SECONDS = 10.0
+CONNECT_TIMEOUT_SECONDS = 10.0
 
 
 class PeerDirectory:
@@ -88,72 +88,91 @@ class PeerDirectory:
         self.reachability = reachability
         self._meeting_problem = meeting_problem
 
-    def listening(self) -> tuple[str, ...]:
+    def listen_addresses(self) -> tuple[str, ...]:
         """List the addresses at which others can dial this device."""
         host = self._config.config.listen.host
-        hosts = interface_addresses() if host is None else [] if self._network.absent else [host]
-        return tuple(join_address(one, self._network.port) for one in hosts)
+        hosts = interface_addresses() if host is None else [] if self._network.pending_address else [host]
+        return tuple(join_address(host, self._network.port) for host in hosts)
 
-    async def peers(self) -> Peers:
+    async def list_peers(self) -> Peers:
         self._discovery_timer.renew()
-        return await self.network()
+        return await self.network_status()
 
-    async def network(self) -> Peers:
+    async def network_status(self) -> Peers:
         """List the peers for a health check, which is no sign that the user waits."""
-        found, unreached, alerts = await self._read(), self._unreached(), tuple(self._own_alerts())
-        is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in found)
-        hint, hidden = "" if is_explained else self._hint(), self._config.config.hidden
-        announcement = self._discovery.announcement
+        known_peers, unreached, alerts = (
+            await self._read_peers(),
+            self._unreached_peers(),
+            tuple(self._own_alerts()),
+        )
+        is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in known_peers)
+        hint, hidden = "" if is_explained else self._no_peers_hint(), self._config.config.hidden
+        announcement = self._discovery.announcement_state
         return Peers(
-            found, self.listening(), announcement, hint, self.reachability(), hidden, unreached, alerts
+            known_peers,
+            self.listen_addresses(),
+            announcement,
+            hint,
+            self.reachability(),
+            hidden,
+            unreached,
+            alerts,
         )
 
     async def alerts(self) -> list[Alert]:
         """List what keeps peers apart now. Only a friend or colleague behind a barrier is a fault."""
-        alerts, unreached = self._own_alerts(), self._unreached()
+        alerts, unreached = self._own_alerts(), self._unreached_peers()
         if alerts or not unreached:
             return alerts
-        stale = self._env.monotonic() - WAITING_SECONDS
-        if any(not t.is_blocked or (t.heard or 0) < stale for t in self._dialer.unreached().values()):
+        stale_before = self._env.monotonic() - USER_WAIT_SECONDS
+        if any(
+            not target.is_blocked or (target.announced_at or 0) < stale_before
+            for target in self._dialer.unreached_targets().values()
+        ):
             self._discovery_timer.renew(RECHECK_SECONDS)
-        near = self._unreached(only_faults=True)
+        blocked_peers = self._unreached_peers(only_faults=True)
         names = [
-            f"{peer.name or 'a computer'} at {peer.address_book[0].address}" for peer in near or unreached
+            f"{peer.name or 'a computer'} at {peer.address_book[0].address}"
+            for peer in blocked_peers or unreached
         ]
         text = f"seen on this network, but not reached: {short_list(names, _MAX_NAMED_PEERS)}"
-        cure = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
+        remedy = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
         return [
-            Alert("blocked-neighbour", text, cure) if near else Alert("unreached-neighbour", text, hint=cure)
+            Alert("blocked-neighbour", text, remedy)
+            if blocked_peers
+            else Alert("unreached-neighbour", text, hint=remedy)
         ]
 
     def _own_alerts(self) -> list[Alert]:
-        if absent := self._network.absent:
-            text = f"pkn waits for the address {absent.host}, which this computer does not have"
+        if missing_address := self._network.pending_address:
+            text = f"pkn waits for the address {missing_address.host}, which this computer does not have"
             return [Alert("listen-absent", text, "connect that network or VPN, or change the setting listen")]
         return self._discovery.alerts()
 
-    def _unreached(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:
-        view, found = self._people.view, []
-        for key, target in self._dialer.unreached().items():
-            author = self._candidates.author(key)
+    def _unreached_peers(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:
+        view, unreached = self._people.view, []
+        for key, target in self._dialer.unreached_targets().items():
+            author = self._candidates.author_of(key)
             is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
             if author not in view.blocked and ((is_near and target.is_blocked) or not only_faults):
-                seen = self._env.now() - round(1000 * (self._env.monotonic() - (target.heard or 0)))
+                seen_at = self._env.now() - round(1000 * (self._env.monotonic() - (target.announced_at or 0)))
                 device, name = (
                     key.hex() if isinstance(key, bytes) else None,
                     view.name(author)[0] if author else None,
                 )
-                found.append(UnreachedPeer(device, name, seen, _shown_book(target.book)))
-        return tuple(found)
+                unreached.append(
+                    UnreachedPeer(device, name, seen_at, _to_peer_addresses(target.address_book))
+                )
+        return tuple(unreached)
 
-    async def peer(self, ref: str) -> Peer:
+    async def find_peer(self, ref: str) -> Peer:
         """Find a device by the beginning of its key, by its name, or by its person."""
         self._discovery_timer.renew()
-        everybody, text = await self._read(), ref.casefold()
+        all_peers, text = await self._read_peers(), ref.casefold()
         matching = [
-            peer for peer in everybody if len(text) >= _MIN_PREFIX_CHARS and peer.device.startswith(text)
+            peer for peer in all_peers if len(text) >= _MIN_PREFIX_CHARS and peer.device.startswith(text)
         ]
-        matching = matching or await self._named(ref, everybody)
+        matching = matching or await self._find_by_name(ref, all_peers)
         if not matching:
             if re.fullmatch(f"[0-9a-f]{{{_MIN_PREFIX_CHARS},}}", text):
                 raise DomainError(
@@ -168,22 +187,24 @@ class PeerDirectory:
             raise DomainError(ErrorCode.AMBIGUOUS, f"{ref!r} matches several devices", "name one", candidates)
         return matching[0]
 
-    async def _named(self, name: str, everybody: Sequence[Peer]) -> list[Peer]:
+    async def _find_by_name(self, name: str, all_peers: Sequence[Peer]) -> list[Peer]:
         try:
             person = await self._env.store.read(lambda db: find_person(db, self._people.view, name))
         except DomainError:
             # A claimed name will do here, since it gives nobody a right.
-            wanted = f" {name.removeprefix('~').casefold()} "
+            padded_name = f" {name.removeprefix('~').casefold()} "
             return [
-                one for one in everybody if wanted in f" {one.petname or ''} {one.name or ''} ".casefold()
+                peer
+                for peer in all_peers
+                if padded_name in f" {peer.petname or ''} {peer.name or ''} ".casefold()
             ]
-        return [peer for peer in everybody if peer.author == did_key(person)]
+        return [peer for peer in all_peers if peer.author == did_key(person)]
 
     async def connect(self, request: ConnectRequest) -> Peer:
         host, port = parse_address(request.address)
-        device, author = await self._expected(request.id)
+        device, author = await self._parse_expected_peer(request.id)
         try:
-            async with asyncio.timeout(CONNECT_SECONDS):
+            async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                 connection = await self._network.dial(host, port, expected=device, person=author)
         except ChannelError as error:
             code = ErrorCode.NOT_THIS_HOST if error.code is CloseCode.WRONG_DEVICE else ErrorCode.UNREACHABLE
@@ -205,97 +226,107 @@ class PeerDirectory:
             raise DomainError(
                 ErrorCode.UNREACHABLE, problem, failure.advice or "check the address"
             ) from error
-        await self.reached(connection, (host, port))
-        return await self.peer(connection.peer.device.hex())
+        await self.remember_manual_peer(connection, (host, port))
+        return await self.find_peer(connection.peer.device.hex())
 
-    async def reached(self, connection: Connection, address: tuple[str, int] | None = None) -> None:
+    async def remember_manual_peer(
+        self, connection: Connection, address: tuple[str, int] | None = None
+    ) -> None:
         """Remember a device that answered at an address from the user.
 
         The connection that stays may be one that the device opened. Then only `address` names the place.
         """
-        if address is not None or (connection.outbound and connection.route.way is Way.DIALLED):
+        if address is not None or (connection.outbound and connection.route.kind is RouteKind.DIALLED):
             self._dialer.found_by[connection.peer.device] = "manual"
-            self._dialer.remember(connection.peer.device, (address or connection.remote,), "manual")
-        await self.remember(connection)
+            self._dialer.add_addresses(connection.peer.device, (address or connection.remote,), "manual")
+        await self.remember_connection(connection)
 
-    async def invited(self, connection: Connection, addresses: Iterable[Address]) -> None:
+    async def remember_inviter(self, connection: Connection, addresses: Iterable[Address]) -> None:
         """Keep all addresses of an invitation, unless a dial would show what the setting reach hides."""
-        device, is_dialled = connection.peer.device, connection.route.way is Way.DIALLED
+        device, is_dialled = connection.peer.device, connection.route.kind is RouteKind.DIALLED
         if is_dialled and connection.outbound:
             self._dialer.found_by.setdefault(device, "manual")
         if is_dialled or self._config.config.reach == "direct":
-            self._dialer.add(
-                device, [AddressEntry((to.host, to.port), INVITATION) for to in addresses], "manual"
+            self._dialer.add_entries(
+                device,
+                [AddressEntry((address.host, address.port), INVITATION) for address in addresses],
+                "manual",
             )
-        await self.remember(connection, is_wanted=True)
+        await self.remember_connection(connection, is_wanted=True)
 
-    async def refile_address(self, device: DeviceId, address: tuple[str, int], other: DeviceId) -> None:
+    async def reassign_address(
+        self, device: DeviceId, address: tuple[str, int], actual_device: DeviceId
+    ) -> None:
         """Move an invitation's address to the colleague's device that answers there.
 
         With a stranger there it stays, since a server that starts without its volume is one for a while.
         """
-        author = await self._env.store.read(lambda db: author_of(db, other))
+        author = await self._env.store.read(lambda db: author_of(db, actual_device))
         view = self._people.view
-        if author is None or not view.circles_with(author) or (author, other) in view.removed:
+        if author is None or not view.circles_with(author) or (author, actual_device) in view.removed:
             return
-        if self._candidates.author(other) is None:
-            self._candidates.met(other, author)
-        self._dialer.book(device).remove(address)
-        self._dialer.add(other, [AddressEntry(address, INVITATION)], Found.INTRODUCED.value)
-        books = {peer: saved_book(self._dialer.book(peer)) for peer in (device, other)}
+        if self._candidates.author_of(actual_device) is None:
+            self._candidates.add_device(actual_device, author)
+        self._dialer.address_book(device).remove(address)
+        self._dialer.add_entries(actual_device, [AddressEntry(address, INVITATION)], Found.INTRODUCED.value)
+        books = {peer: to_saved_book(self._dialer.address_book(peer)) for peer in (device, actual_device)}
 
         def work(db: sqlite3.Connection) -> None:
-            add_address(db, other, author, join_address(*address), Found.INTRODUCED)
+            add_address(db, actual_device, author, join_address(*address), Found.INTRODUCED)
             for peer, book in books.items():
                 save_book(db, peer, book)
 
         await self._env.store.write(work)
 
-    async def recall(self) -> None:
+    async def load_saved_peers(self) -> None:
         """Dial the devices of earlier runs again. Their public addresses count only if reach is direct."""
         rows = await self._env.store.read(peers)
         is_direct = self._config.config.reach == "direct"
         for row in reversed(rows):  # the devices met last come first
-            self._candidates.met(row.device, row.author)
+            self._candidates.add_device(row.device, row.author)
         for row in rows:
             if not is_direct:
-                self._dialer.book(row.device).set_public(None)
+                self._dialer.address_book(row.device).set_public(None)
             # The user's other computers add to `addresses` alone.
             book: SavedBook = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None))
-            book |= {to: saved for to, saved in row.book.items() if is_direct or saved[0] != PUBLIC}
-            self._dialer.add(
-                row.device, [AddressEntry(parse_address(to), *book[to]) for to in book], row.found
+            book |= {address: saved for address, saved in row.book.items() if is_direct or saved[0] != PUBLIC}
+            self._dialer.add_entries(
+                row.device,
+                [AddressEntry(parse_address(address), *book[address]) for address in book],
+                row.found,
             )
             if row.public_address and is_direct:
-                self._dialer.book(row.device).set_public(parse_address(row.public_address))
+                self._dialer.address_book(row.device).set_public(parse_address(row.public_address))
 
-    async def remember(self, connection: Connection, *, is_wanted: bool = False) -> None:
+    async def remember_connection(self, connection: Connection, *, is_wanted: bool = False) -> None:
         """Remember an authenticated connection. A device that was dialled by mistake is not dialled again."""
         port = connection.remote[1] if connection.outbound else connection.peer.port
-        listener = (connection.remote[0], port) if port and connection.route.way is Way.DIALLED else None
+        listener = (
+            (connection.remote[0], port) if port and connection.route.kind is RouteKind.DIALLED else None
+        )
         address = None if listener is None else join_address(*listener)
-        introduced = connection.is_relayed or connection.route.contact is not None
-        found = (
-            self._dialer.origin(connection.peer.device)
-            or (Found.INTRODUCED if introduced else Found.INBOUND).value
+        is_introduced = connection.is_relayed or connection.route.contact is not None
+        found_by = (
+            self._dialer.discovery_method(connection.peer.device)
+            or (Found.INTRODUCED if is_introduced else Found.INBOUND).value
         )
         peer, now = connection.peer, self._env.now()
         if listener is not None:
             # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
-            if is_wanted or found != Found.INBOUND or not connection.outbound:
-                learned = Found.MDNS if found == Found.MDNS else Found.INTRODUCED
-                origin = learned if connection.outbound else Found.INBOUND
-                self._dialer.add(peer.device, [AddressEntry(listener, origin.value, now)], found)
-            self._dialer.book(peer.device).note_success(listener, now)
-        book = saved_book(self._dialer.book(peer.device))
+            if is_wanted or found_by != Found.INBOUND or not connection.outbound:
+                outbound_origin = Found.MDNS if found_by == Found.MDNS else Found.INTRODUCED
+                origin = outbound_origin if connection.outbound else Found.INBOUND
+                self._dialer.add_entries(peer.device, [AddressEntry(listener, origin.value, now)], found_by)
+            self._dialer.address_book(peer.device).record_success(listener, now)
+        book = to_saved_book(self._dialer.address_book(peer.device))
 
         def work(db: sqlite3.Connection) -> None:
-            met(db, peer.device, peer.author, address=address, found=found, version=peer.agent, now=now)
+            met(db, peer.device, peer.author, address=address, found=found_by, version=peer.agent, now=now)
             save_book(db, peer.device, book)
 
         await self._env.store.write(work)
 
-    async def note_end(self, connection: Connection) -> None:
+    async def on_disconnected(self, connection: Connection) -> None:
         """Note the end of a connection."""
         now = self._env.now()
 
@@ -311,69 +342,74 @@ class PeerDirectory:
 
         await self._env.store.write(work)
 
-    async def _expected(self, given: str | None) -> tuple[DeviceId | None, AuthorId | None]:
-        if given is None:
+    async def _parse_expected_peer(self, peer_id: str | None) -> tuple[DeviceId | None, AuthorId | None]:
+        if peer_id is None:
             return None, None
-        if given.startswith(("did:key:", "z")):
+        if peer_id.startswith(("did:key:", "z")):
             try:
-                author = parse_did_key("did:key:" + given.removeprefix("did:key:"))
+                author = parse_did_key("did:key:" + peer_id.removeprefix("did:key:"))
             except BadId as error:
                 raise DomainError(ErrorCode.BAD_REFERENCE, str(error)) from error
-            known = await self._env.store.read(lambda db: devices_of(db, author))
-            return (known[0] if len(known) == 1 else None), author
+            devices = await self._env.store.read(lambda db: devices_of(db, author))
+            return (devices[0] if len(devices) == 1 else None), author
         try:
-            device = bytes.fromhex(given)
+            device = bytes.fromhex(peer_id)
         except ValueError:
             device = b""
         if len(device) != 32:
             raise DomainError(
                 ErrorCode.BAD_REFERENCE,
-                f"{given!r} is neither a device nor a did:key",
+                f"{peer_id!r} is neither a device nor a did:key",
                 NextStep(Step.SHOW_IDENTITY),
             )
         return DeviceId(device), None
 
-    async def _read(self) -> tuple[Peer, ...]:
+    async def _read_peers(self) -> tuple[Peer, ...]:
         view, progress = self._people.view, self._sync.progress_by_device()
-        return await self._env.store.read(lambda db: self._all(db, view, progress))
+        return await self._env.store.read(lambda db: self._describe_peers(db, view, progress))
 
-    def _all(
+    def _describe_peers(
         self, db: sqlite3.Connection, view: PeopleView, progress: Mapping[DeviceId, Progress]
     ) -> tuple[Peer, ...]:
-        counts = notes_by_author(db)
+        note_counts = notes_by_author(db)
         rows = {row.device: row for row in peers(db)}
         connections = self._network.connections
         names = device_names(db)
-        found = []
+        described = []
         for device in {**rows, **connections}:
             connection, row = connections.get(device), rows.get(device)
             author = (
                 connection.peer.author if connection is not None else row.author if row is not None else None
             )
-            peer = self._shape(device, author, connection, row, view, counts)
+            peer = self._describe_peer(device, author, connection, row, view, note_counts)
             if author == view.me:
                 peer = replace(peer, petname=names.get(device))
-            found.append(replace(peer, fetching=fetching_of(progress.get(device, Progress()))))
+            described.append(replace(peer, fetching=fetching_status(progress.get(device, Progress()))))
         return tuple(
-            sorted(found, key=lambda p: (p.state is not PeerState.ONLINE, p.distance or 9, p.device))
+            sorted(
+                described,
+                key=lambda peer: (peer.state is not PeerState.ONLINE, peer.distance or 9, peer.device),
+            )
         )
 
-    def _shape(
+    def _describe_peer(
         self,
         device: DeviceId,
         author: AuthorId | None,
         connection: Connection | None,
         row: PeerRow | None,
         view: PeopleView,
-        counts: dict[AuthorId, int],
+        note_counts: dict[AuthorId, int],
     ) -> Peer:
         trust = Trust.NONE if author is None else view.trust(author)
         addresses = row.addresses if row is not None else ()
         if connection is not None and not connection.is_relayed and not addresses:
             addresses = (join_address(*connection.remote),)
-        found = self._dialer.origin(device) or (row.found if row is not None else Found.INBOUND.value)
+        found_by = self._dialer.discovery_method(device) or (
+            row.found if row is not None else Found.INBOUND.value
+        )
         relay = None if connection is None else connection.route.relay
-        book = _shown_book(self._dialer.book(device))
+        book = _to_peer_addresses(self._dialer.address_book(device))
         return Peer(
             device=device.hex(),
             author=None if author is None else did_key(author),
@@ -385,7 +421,7 @@ class PeerDirectory:
             former_circles=view.circles_left_by(author),
             met_in=() if author is None else view.met_in.get(author, ()),
             state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,
-            found=Found(found),
+            found=Found(found_by),
             addresses=addresses,
             last_seen=self._env.now()
             if connection is not None
@@ -398,7 +434,7 @@ class PeerDirectory:
             else row.version
             if row is not None
             else None,
-            items=0 if author is None else counts.get(author, 0),
+            items=0 if author is None else note_counts.get(author, 0),
             bytes_in=connection.bytes_in if connection is not None else 0,
             bytes_out=connection.bytes_out if connection is not None else 0,
             problem=None
@@ -410,13 +446,13 @@ class PeerDirectory:
             through=None if relay is None else view.name(relay.author)[0],
         )
 
-    def _hint(self) -> str:
-        listen, announcement = self.listening(), self._discovery.announcement
-        port = listen[0].rpartition(":")[2] if listen else str(DEFAULT_PORT)
+    def _no_peers_hint(self) -> str:
+        addresses, announcement = self.listen_addresses(), self._discovery.announcement_state
+        port = addresses[0].rpartition(":")[2] if addresses else str(DEFAULT_PORT)
         if self._config.config.hidden:
             return "this computer hides from strangers, so meet people by an invitation"
         if announcement is Announcement.OFF:
-            if listen and all(is_loopback(parse_address(one)[0]) for one in listen):
+            if addresses and all(is_loopback(parse_address(address)[0]) for address in addresses):
                 dial = NextStep(Step.CONNECT, {"port": "PORT"})
                 return Notice("mDNS is off, and by the setting listen only this machine can reach you", dial)
             return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))
@@ -428,20 +464,24 @@ class PeerDirectory:
         return Notice("this network may block multicast", connect)
 
 
-def saved_book(book: AddressBook) -> SavedBook:
-    return {join_address(*entry.address): (entry.origin, entry.worked) for entry in book.entries}
+def to_saved_book(book: AddressBook) -> SavedBook:
+    return {join_address(*entry.address): (entry.origin, entry.last_success) for entry in book.entries}
 
 
-def _shown_book(book: AddressBook) -> tuple[PeerAddress, ...]:
-    shown = []
+def _to_peer_addresses(book: AddressBook) -> tuple[PeerAddress, ...]:
+    addresses = []
     for entry in book.entries:
         error, hint = (entry.failure.problem, entry.failure.advice) if entry.failure else (None, "")
-        to = join_address(*entry.address)
-        shown.append(PeerAddress(to, entry.origin, entry.worked, entry.failed, entry.is_failing, error, hint))
-    return tuple(shown)
+        address = join_address(*entry.address)
+        addresses.append(
+            PeerAddress(
+                address, entry.origin, entry.last_success, entry.last_failure, entry.is_failing, error, hint
+            )
+        )
+    return tuple(addresses)
 
 
-def fetching_of(progress: Progress) -> Fetching | None:
+def fetching_status(progress: Progress) -> Fetching | None:
     """Return how many missing records have come; None if none is missing."""
     return Fetching(progress.come, progress.known) if progress.known else None
 

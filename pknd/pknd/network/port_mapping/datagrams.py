@@ -9,26 +9,26 @@ import struct
 from collections.abc import Callable
 from ipaddress import IPv4Address
 
-from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, Refused, RouterAddresses
+from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, MappingRefused, NoAnswer, RouterAddresses
 
 SERVER_PORT = 5351
 NONCE_BYTES = 12
-_WAITS_SECONDS = (0.25, 0.5, 1.0)
+_REPLY_TIMEOUTS_SECONDS = (0.25, 0.5, 1.0)
 """After each try. The RFCs allow for a minute, but a router that is one hop away answers at once or never."""
 _MAX_REPLY_BYTES = 1100
-_REPLY = 0x80
-_NOT_SPOKEN = 1
+_REPLY_FLAG = 0x80
+_UNSUPPORTED_VERSION = 1
 """The result "unsupported version", in both protocols."""
-_IPV4_MAPPED = bytes(10) + b"\xff\xff"
+_IPV4_MAPPED_PREFIX = bytes(10) + b"\xff\xff"
 
-_PCP, _PCP_MAP = 2, 1
+_PCP_VERSION, _PCP_OP_MAP = 2, 1
 # version, opcode, lifetime, client; nonce, protocol, inner port, outer port, outer address
 _PCP_REQUEST = struct.Struct("!BB2xI16s12sB3xHH16s")
 # result, lifetime; outer port, outer address
 _PCP_REPLY = struct.Struct("!3xBI16x18xH12x4s")
-_PCP_NONCE = slice(24, 24 + NONCE_BYTES)
+_PCP_NONCE_SLICE = slice(24, 24 + NONCE_BYTES)
 
-_PMP, _PMP_ADDRESS, _PMP_MAP_TCP = 0, 0, 2
+_PMP_VERSION, _PMP_OP_ADDRESS, _PMP_OP_MAP_TCP = 0, 0, 2
 # version, opcode, inner port, outer port, lifetime
 _PMP_REQUEST = struct.Struct("!BB2xHHI")
 # outer address
@@ -37,7 +37,7 @@ _PMP_ADDRESS_REPLY = struct.Struct("!8x4s")
 _PMP_MAP_REPLY = struct.Struct("!10xHI")
 
 
-class Pcp:
+class PcpClient:
     """PCP client. Only the holder of `nonce` can renew or end its lease."""
 
     name = "PCP"
@@ -46,27 +46,35 @@ class Pcp:
         self, route: RouterAddresses, port: int, nonce: bytes, server_port: int = SERVER_PORT
     ) -> None:
         self._server = (route.router, server_port)
-        self._client = _IPV4_MAPPED + IPv4Address(route.local).packed
+        self._client_address = _IPV4_MAPPED_PREFIX + IPv4Address(route.local).packed
         self._port = port
         self._nonce = nonce
 
-    async def open(self, wished_port: int) -> Lease:
-        return await self._map(wished_port, LEASE_SECONDS)
+    async def open(self, preferred_port: int) -> Lease:
+        return await self._request_mapping(preferred_port, LEASE_SECONDS)
 
     async def close(self, lease: Lease) -> None:
-        await self._map(0, 0)
+        await self._request_mapping(0, 0)
 
-    async def _map(self, wished_port: int, seconds: int) -> Lease:
-        mapping = (self._nonce, socket.IPPROTO_TCP, self._port, wished_port, _IPV4_MAPPED + bytes(4))
-        request = _PCP_REQUEST.pack(_PCP, _PCP_MAP, seconds, self._client, *mapping)
+    async def _request_mapping(self, preferred_port: int, seconds: int) -> Lease:
+        mapping = (
+            self._nonce,
+            socket.IPPROTO_TCP,
+            self._port,
+            preferred_port,
+            _IPV4_MAPPED_PREFIX + bytes(4),
+        )
+        request = _PCP_REQUEST.pack(_PCP_VERSION, _PCP_OP_MAP, seconds, self._client_address, *mapping)
         reply = await _exchange(
-            self._server, request, lambda one: len(one) >= _PCP_REPLY.size and one[_PCP_NONCE] == self._nonce
+            self._server,
+            request,
+            lambda reply: len(reply) >= _PCP_REPLY.size and reply[_PCP_NONCE_SLICE] == self._nonce,
         )
         _, seconds, port, host = _PCP_REPLY.unpack_from(reply)
         return Lease(str(IPv4Address(host)), port, seconds)
 
 
-class NatPmp:
+class NatPmpClient:
     """NAT-PMP client."""
 
     name = "NAT-PMP"
@@ -75,41 +83,41 @@ class NatPmp:
         self._server = (route.router, server_port)
         self._port = port
 
-    async def open(self, wished_port: int) -> Lease:
-        request = bytes((_PMP, _PMP_ADDRESS))
-        reply = await _exchange(self._server, request, lambda one: len(one) >= _PMP_ADDRESS_REPLY.size)
+    async def open(self, preferred_port: int) -> Lease:
+        request = bytes((_PMP_VERSION, _PMP_OP_ADDRESS))
+        reply = await _exchange(self._server, request, lambda reply: len(reply) >= _PMP_ADDRESS_REPLY.size)
         (host,) = _PMP_ADDRESS_REPLY.unpack_from(reply)
-        port, seconds = _PMP_MAP_REPLY.unpack_from(await self._map(wished_port, LEASE_SECONDS))
+        port, seconds = _PMP_MAP_REPLY.unpack_from(await self._request_mapping(preferred_port, LEASE_SECONDS))
         return Lease(str(IPv4Address(host)), port, seconds)
 
     async def close(self, lease: Lease) -> None:
-        await self._map(0, 0)
+        await self._request_mapping(0, 0)
 
-    async def _map(self, wished_port: int, seconds: int) -> bytes:
-        request = _PMP_REQUEST.pack(_PMP, _PMP_MAP_TCP, self._port, wished_port, seconds)
-        return await _exchange(self._server, request, lambda one: len(one) >= _PMP_MAP_REPLY.size)
+    async def _request_mapping(self, preferred_port: int, seconds: int) -> bytes:
+        request = _PMP_REQUEST.pack(_PMP_VERSION, _PMP_OP_MAP_TCP, self._port, preferred_port, seconds)
+        return await _exchange(self._server, request, lambda reply: len(reply) >= _PMP_MAP_REPLY.size)
 
 
-async def _exchange(server: tuple[str, int], request: bytes, is_whole: Callable[[bytes], bool]) -> bytes:
+async def _exchange(server: tuple[str, int], request: bytes, is_complete: Callable[[bytes], bool]) -> bytes:
     """Send a request until its reply comes. Both protocols begin a reply with version, opcode and result."""
     loop = asyncio.get_running_loop()
     with contextlib.suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
         udp.setblocking(False)
         # The system then drops datagrams of all other senders.
         udp.connect(server)
-        for wait in _WAITS_SECONDS:
+        for timeout in _REPLY_TIMEOUTS_SECONDS:
             await loop.sock_sendall(udp, request)
             try:
-                async with asyncio.timeout(wait):
+                async with asyncio.timeout(timeout):
                     reply = await loop.sock_recv(udp, _MAX_REPLY_BYTES)
             except TimeoutError:
                 continue
-            if len(reply) < 4 or reply[0] != request[0] or reply[3] == _NOT_SPOKEN:
+            if len(reply) < 4 or reply[0] != request[0] or reply[3] == _UNSUPPORTED_VERSION:
                 break
-            if reply[1] != request[1] | _REPLY:
+            if reply[1] != request[1] | _REPLY_FLAG:
                 continue
             if reply[3]:
-                raise Refused(f"result {reply[3]}")
-            if is_whole(reply):
+                raise MappingRefused(f"result {reply[3]}")
+            if is_complete(reply):
                 return reply
     raise NoAnswer

@@ -12,13 +12,13 @@ from ipaddress import ip_address
 from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.base import log
-from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
+from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmpClient, PcpClient
 from pknd.network.port_mapping.router import (
     Lease,
     MappingClient,
+    MappingRefused,
     NoAnswer,
-    NoOuterAddress,
-    Refused,
+    NoExternalAddress,
     RouterAddresses,
     default_route,
 )
@@ -29,21 +29,21 @@ from pknd.storage.store.changes import Changes, Topic
 from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.people import devices_of
 
-AGAIN_SECONDS = 600.0
+MAX_RENEWAL_SECONDS = 600.0
 """Between two requests, whatever the answer was. A router that restarts forgets its leases."""
 _MIN_RENEWAL_SECONDS = 30.0
-_CLOSE_SECONDS = 1.0
+_CLOSE_TIMEOUT_SECONDS = 1.0
 """The daemon's end waits no longer for the router."""
-_FIRST_SECONDS = 8.0
+_FIRST_ANSWER_SECONDS = 8.0
 """An invitation waits no longer for the router. All three protocols are tried in this time."""
 
-NOT_ASKED = Notice(
+PROBLEM_NOT_ASKED = Notice(
     "the router is asked for a port once you invite or trust somebody, or are in a team",
     code=NoticeCode.PORT_NOT_ASKED,
 )
-SILENT = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
-REFUSED = "the router refused to open a port"
-SECOND_ROUTER = Notice(
+PROBLEM_NO_ANSWER = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
+PROBLEM_REFUSED = "the router refused to open a port"
+PROBLEM_SECOND_ROUTER = Notice(
     "the router is behind another router, perhaps your provider's", code=NoticeCode.SECOND_ROUTER
 )
 
@@ -69,114 +69,121 @@ class PortMapper:
         self._port = port
         self._nonce = random_bytes(NONCE_BYTES)
         self._route: RouterAddresses | None = None
-        self._open: tuple[MappingClient, Lease] | None = None
+        self._mapping: tuple[MappingClient, Lease] | None = None
         self._wake = changes.wakeup(Topic.SETTINGS)
         self._is_needed = is_needed
         self._was_needed = False
-        self._inviting = 0
+        self._pending_invitations = 0
         self._answered = asyncio.Event()
         """Set while no request for a first answer is due or in progress."""
 
     @property
-    def external(self) -> tuple[str, int] | None:
+    def external_address(self) -> tuple[str, int] | None:
         """The address at which the internet reaches this daemon."""
-        return None if self._open is None else (self._open[1].host, self._open[1].port)
+        return None if self._mapping is None else (self._mapping[1].host, self._mapping[1].port)
 
     @property
-    def method(self) -> str | None:
-        return None if self._open is None else self._open[0].name
+    def protocol_name(self) -> str | None:
+        return None if self._mapping is None else self._mapping[0].name
 
-    def look_again(self) -> None:
+    def refresh(self) -> None:
         """Ask the router again, after the network has changed."""
         self._wake.set()
 
     @property
     def notice(self) -> str | None:
         """The sentence that tells the user of the open port."""
-        if self.external is None:
+        if self.external_address is None:
             return None
         return (
-            f"your router has opened port {self.external[1]} for pkn, so anybody on the internet can connect"
+            f"your router has opened port {self.external_address[1]} for pkn, so anybody on the "
+            "internet can connect"
             " and read what is public (setting open_port)"
         )
 
     async def alerts(self) -> list[Alert]:
         """Tell of a port that the user has not asked for."""
-        is_chosen = await self._is_chosen()
-        return [] if self.notice is None or is_chosen else [Alert("port-open", self.notice)]
+        is_set_by_user = await self._is_set_by_user()
+        return [] if self.notice is None or is_set_by_user else [Alert("port-open", self.notice)]
 
-    async def need_changed(self) -> None:
+    async def recheck_need(self) -> None:
         """People, circles or invitations have changed."""
-        if await self._needed() != self._was_needed:
+        if await self._should_open() != self._was_needed:
             self._answered.clear()
-            self.look_again()
+            self.refresh()
 
     @contextlib.asynccontextmanager
-    async def inviting(self) -> AsyncIterator[None]:
+    async def open_for_invitation(self) -> AsyncIterator[None]:
         """Have the port open while an invitation is made, so that it can carry the outer address."""
-        self._inviting += 1
+        self._pending_invitations += 1
         try:
-            await self.need_changed()
+            await self.recheck_need()
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._answered.wait(), _FIRST_SECONDS)
+                await asyncio.wait_for(self._answered.wait(), _FIRST_ANSWER_SECONDS)
             yield
         finally:
-            self._inviting -= 1
-            await self.need_changed()
+            self._pending_invitations -= 1
+            await self.recheck_need()
 
     async def run(self) -> None:
         try:
             while True:
-                before = self.external, self.problem
+                before = self.external_address, self.problem
                 await self._keep_open()
                 if not self._wake.is_set():
                     self._answered.set()
-                if (self.external, self.problem) != before:
-                    address = "{}:{}".format(*self.external) if self.external else "closed"
-                    log.event("network.port", address=address, method=self.method, problem=self.problem)
+                if (self.external_address, self.problem) != before:
+                    address = "{}:{}".format(*self.external_address) if self.external_address else "closed"
+                    log.event(
+                        "network.port", address=address, method=self.protocol_name, problem=self.problem
+                    )
                     self._changes.tell(Topic.PORT)
-                due = AGAIN_SECONDS if self._open is None else self._open[1].seconds / 2
-                await self._wake.wait(min(max(due, _MIN_RENEWAL_SECONDS), AGAIN_SECONDS))
+                renewal_seconds = (
+                    MAX_RENEWAL_SECONDS if self._mapping is None else self._mapping[1].seconds / 2
+                )
+                await self._wake.wait(min(max(renewal_seconds, _MIN_RENEWAL_SECONDS), MAX_RENEWAL_SECONDS))
         finally:
             await self._close()
 
-    async def _is_chosen(self) -> bool:
+    async def _is_set_by_user(self) -> bool:
         return (await self._config.setting("open_port")).source is not SettingSource.DEFAULT
 
-    async def _needed(self) -> bool:
-        return await self._is_chosen() or await self._is_needed() or self._inviting > 0
+    async def _should_open(self) -> bool:
+        return await self._is_set_by_user() or await self._is_needed() or self._pending_invitations > 0
 
     async def _keep_open(self) -> None:
-        self._was_needed = await self._needed()
-        possible = await self._wanted_route()
-        route = possible if self._was_needed else None
+        self._was_needed = await self._should_open()
+        available_route = await self._find_route()
+        route = available_route if self._was_needed else None
         if route != self._route:
             await self._close()
             self._route, self.problem = route, None
         if route is None:
-            self.problem = None if possible is None else NOT_ASKED
+            self.problem = None if available_route is None else PROBLEM_NOT_ASKED
             return
-        problem = SILENT
-        wished = self._port() if self._open is None else self._open[1].port
-        async for client in self._clients(route):
+        problem = PROBLEM_NO_ANSWER
+        preferred_port = self._port() if self._mapping is None else self._mapping[1].port
+        async for client in self._clients_to_try(route):
             try:
-                lease = await client.open(wished)
-            except (NoAnswer, Refused) as error:
+                lease = await client.open(preferred_port)
+            except (NoAnswer, MappingRefused) as error:
                 log.event("network.port_not_opened", LogLevel.DEBUG, method=client.name, error=repr(error))
-                if isinstance(error, Refused) and not NoticeCode.SECOND_ROUTER.marks(problem):
-                    problem = SECOND_ROUTER if isinstance(error, NoOuterAddress) else REFUSED
+                if isinstance(error, MappingRefused) and not NoticeCode.SECOND_ROUTER.marks(problem):
+                    problem = (
+                        PROBLEM_SECOND_ROUTER if isinstance(error, NoExternalAddress) else PROBLEM_REFUSED
+                    )
                 continue
             if not lease.port or not lease.seconds:
-                problem = REFUSED
+                problem = PROBLEM_REFUSED
                 continue
-            self._open, self.problem = (client, lease), None
+            self._mapping, self.problem = (client, lease), None
             if not ip_address(lease.host).is_global:
                 await self._close()
-                self.problem = SECOND_ROUTER
+                self.problem = PROBLEM_SECOND_ROUTER
             return
-        self._open, self.problem = None, problem
+        self._mapping, self.problem = None, problem
 
-    async def _wanted_route(self) -> RouterAddresses | None:
+    async def _find_route(self) -> RouterAddresses | None:
         """Find the route whose router is to be asked, if any is."""
         settings = self._config.config
         host = None if settings.listen.host is None else ip_address(settings.listen.host)
@@ -187,22 +194,22 @@ class PortMapper:
             return None
         return route if host is None or host.is_unspecified or str(host) == route.local else None
 
-    async def _clients(self, route: RouterAddresses) -> AsyncIterator[MappingClient]:
-        if self._open is not None:
-            yield self._open[0]
-        yield Pcp(route, self._port(), self._nonce)
-        yield NatPmp(route, self._port())
+    async def _clients_to_try(self, route: RouterAddresses) -> AsyncIterator[MappingClient]:
+        if self._mapping is not None:
+            yield self._mapping[0]
+        yield PcpClient(route, self._port(), self._nonce)
+        yield NatPmpClient(route, self._port())
         # The library is slow to load, and many daemons never need it.
         await asyncio.to_thread(importlib.import_module, "pknd.network.port_mapping.upnp")
-        from pknd.network.port_mapping.upnp import Upnp
+        from pknd.network.port_mapping.upnp import UpnpClient
 
-        yield Upnp(route, self._port())
+        yield UpnpClient(route, self._port())
 
     async def _close(self) -> None:
-        if self._open is not None:
-            (client, lease), self._open = self._open, None
-            with contextlib.suppress(NoAnswer, Refused, TimeoutError):
-                async with asyncio.timeout(_CLOSE_SECONDS):
+        if self._mapping is not None:
+            (client, lease), self._mapping = self._mapping, None
+            with contextlib.suppress(NoAnswer, MappingRefused, TimeoutError):
+                async with asyncio.timeout(_CLOSE_TIMEOUT_SECONDS):
                     await client.close(lease)
 
 
@@ -211,7 +218,8 @@ async def expects_others(env: Environment, people: CurrentView) -> bool:
 
     def work(db: sqlite3.Connection) -> bool:
         return len(devices_of(db, env.keys.author)) > 1 or any(
-            one.joined is None and one.content.expires > env.now() for one in saved_invitations(db, own=True)
+            invitation.joined is None and invitation.content.expires > env.now()
+            for invitation in saved_invitations(db, own=True)
         )
 
     return bool(people.view.trusted or people.view.circles) or await env.store.read(work)

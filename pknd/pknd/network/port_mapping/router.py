@@ -16,11 +16,11 @@ class NoAnswer(Exception):
     """The router does not speak this protocol."""
 
 
-class Refused(Exception):
+class MappingRefused(Exception):
     """The router understood, and did not open the port."""
 
 
-class NoOuterAddress(Refused):
+class NoExternalAddress(MappingRefused):
     """miniupnpd names no address where its own is a private one."""
 
 
@@ -46,7 +46,7 @@ class MappingClient(Protocol):
 
     name: str
 
-    async def open(self, wished_port: int) -> Lease:
+    async def open(self, preferred_port: int) -> Lease:
         """Open the port, or renew its lease. The router may give another outer port."""
         ...
 

@@ -20,20 +20,20 @@ from yarl import URL
 from pknd.network.port_mapping.router import (
     LEASE_SECONDS,
     Lease,
+    MappingRefused,
     NoAnswer,
-    NoOuterAddress,
-    Refused,
+    NoExternalAddress,
     RouterAddresses,
 )
 
-_GATEWAY = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
+_GATEWAY_DEVICE_TYPE = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
 """Devices of version 2 answer to this as well."""
-_SEARCHES, _SEARCH_SECONDS = 3, 1
-_SECONDS = 20.0
+_MAX_SEARCHES, _SEARCH_SECONDS = 3, 1
+_TIMEOUT_SECONDS = 20.0
 """For all requests together. Small routers take a second for each of their descriptions."""
 _MAX_RESPONSE_BYTES = 256 * 1024
 """A description has some 20 KiB."""
-_PORT_TAKEN, _ONLY_PERMANENT = 718, 725
+_ERROR_PORT_TAKEN, _ERROR_ONLY_PERMANENT = 718, 725
 _MAX_TRIES = 8
 """Other machines of the household may have the same port, and then the next ones."""
 
@@ -41,7 +41,7 @@ _MAX_TRIES = 8
 logging.getLogger("async_upnp_client.ssdp").setLevel(logging.CRITICAL)
 
 
-class Upnp:
+class UpnpClient:
     """UPnP client for one local port."""
 
     name = "UPnP"
@@ -51,25 +51,25 @@ class Upnp:
         self._port = port
         self._service: UpnpService | None = None
 
-    async def open(self, wished_port: int) -> Lease:
-        async with _explained():
+    async def open(self, preferred_port: int) -> Lease:
+        async with _translate_errors():
             # Routers choose another port for their description at each start, so it is looked for each time.
-            service, host = await self._connection()
+            service, host = await self._find_active_service()
             self._service = service
-            return Lease(host, await self._add(service, wished_port), LEASE_SECONDS)
+            return Lease(host, await self._add_mapping(service, preferred_port), LEASE_SECONDS)
 
     async def close(self, lease: Lease) -> None:
         if self._service is not None:
-            async with _explained():
-                await self._service.async_call_action("DeletePortMapping", **_entry(lease.port))
+            async with _translate_errors():
+                await self._service.async_call_action("DeletePortMapping", **_mapping_arguments(lease.port))
 
-    async def _add(self, service: UpnpService, port: int) -> int:
+    async def _add_mapping(self, service: UpnpService, port: int) -> int:
         seconds = LEASE_SECONDS
         for _ in range(_MAX_TRIES):
             try:
                 await service.async_call_action(
                     "AddPortMapping",
-                    **_entry(port),
+                    **_mapping_arguments(port),
                     NewInternalPort=self._port,
                     NewInternalClient=self._route.local,
                     NewEnabled=True,
@@ -78,18 +78,18 @@ class Upnp:
                 )
                 return port
             except UpnpActionError as error:
-                if error.error_code == _PORT_TAKEN:
+                if error.error_code == _ERROR_PORT_TAKEN:
                     port += 1
-                elif error.error_code == _ONLY_PERMANENT:
+                elif error.error_code == _ERROR_ONLY_PERMANENT:
                     seconds = 0
                 else:
                     raise
-        raise Refused("no port is free")
+        raise MappingRefused("no port is free")
 
-    async def _connection(self) -> tuple[UpnpService, str]:
+    async def _find_active_service(self) -> tuple[UpnpService, str]:
         """Find the connection that is up, with its outer address. Routers list unused ones too."""
         factory = UpnpFactory(RouterRequester(self._route.router), non_strict=True)
-        device = await factory.async_create_device(await self._location())
+        device = await factory.async_create_device(await self._find_description_url())
         for service in device.all_services:
             if service.has_action("AddPortMapping") and service.has_action("GetExternalIPAddress"):
                 with contextlib.suppress(UpnpActionError, ValueError):
@@ -97,26 +97,29 @@ class Upnp:
                     host = IPv4Address(reply.get("NewExternalIPAddress"))
                     if not host.is_unspecified:
                         return service, str(host)
-        raise NoOuterAddress("it names no outer address")
+        raise NoExternalAddress("it names no outer address")
 
-    async def _location(self) -> str:
-        found: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+    async def _find_description_url(self) -> str:
+        location: asyncio.Future[str] = asyncio.get_running_loop().create_future()
 
-        def heard(headers: CaseInsensitiveDict) -> None:
+        def on_response(headers: CaseInsensitiveDict) -> None:
             # Any machine of the network can answer a search.
-            if headers.get("_host") == self._route.router and "location" in headers and not found.done():
-                found.set_result(headers["location"])
+            if headers.get("_host") == self._route.router and "location" in headers and not location.done():
+                location.set_result(headers["location"])
 
         listener = SsdpSearchListener(
-            callback=heard, source=(self._route.local, 0), timeout=_SEARCH_SECONDS, search_target=_GATEWAY
+            callback=on_response,
+            source=(self._route.local, 0),
+            timeout=_SEARCH_SECONDS,
+            search_target=_GATEWAY_DEVICE_TYPE,
         )
         try:
             await listener.async_start()
-            for _ in range(_SEARCHES):
+            for _ in range(_MAX_SEARCHES):
                 listener.async_search()
-                await asyncio.wait((found,), timeout=_SEARCH_SECONDS)
-                if found.done():
-                    return found.result()
+                await asyncio.wait((location,), timeout=_SEARCH_SECONDS)
+                if location.done():
+                    return location.result()
         finally:
             listener.async_stop()
         raise NoAnswer
@@ -141,23 +144,23 @@ class RouterRequester(UpnpRequester):
             auto_decompress=False,
         ) as response:
             body = bytearray()
-            async for piece in response.content.iter_any():
-                body += piece
+            async for chunk in response.content.iter_any():
+                body += chunk
                 if len(body) > _MAX_RESPONSE_BYTES:
                     raise NoAnswer("its answer is too long")
             return HttpResponse(response.status, response.headers, body.decode("utf-8", "replace"))
 
 
-def _entry(port: int) -> dict[str, object]:
+def _mapping_arguments(port: int) -> dict[str, object]:
     return {"NewRemoteHost": "", "NewExternalPort": port, "NewProtocol": "TCP"}
 
 
 @contextlib.asynccontextmanager
-async def _explained() -> AsyncIterator[None]:
+async def _translate_errors() -> AsyncIterator[None]:
     try:
-        async with asyncio.timeout(_SECONDS):
+        async with asyncio.timeout(_TIMEOUT_SECONDS):
             yield
     except UpnpActionError as error:
-        raise Refused(f"error {error.error_code}") from error
+        raise MappingRefused(f"error {error.error_code}") from error
     except (UpnpError, aiohttp.ClientError, OSError, ValueError, KeyError) as error:
         raise NoAnswer(type(error).__name__) from error

@@ -8,18 +8,18 @@ from pkn_protocol.reach.addresses import is_beside
 from pkn_protocol.reach.hashes import lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.route import Way, contact_of
+from pknd.network.channel.route import RouteKind, contact_of
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.reach.memory import Memory
+from pknd.network.reach.memory import ReachMemory
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
 _MAX_ACCEPTED_ADDRESSES = 2 * m.MAX_COLLEAGUES
 """Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
-_TURN_SECONDS, _MAX_COUNTED_MEMBERS = 1.0, 60
+_SECONDS_PER_MEMBER, _MAX_COUNTED_MEMBERS = 1.0, 60
 """The pause before the next new colleague is a turn for each member, so a crowd does not meet all at once."""
-_ENOUGH = 8
+_ENOUGH_COLLEAGUES = 8
 """With so many connected colleagues the other addresses stay in reserve. Each connection costs idle CPU."""
 
 
@@ -30,7 +30,7 @@ class ColleagueAddresses:
         self,
         config: ConfigFile,
         people: CurrentView,
-        memory: Memory,
+        memory: ReachMemory,
         dialer: Dialer,
         candidates: NeighbourCandidates,
     ) -> None:
@@ -39,109 +39,119 @@ class ColleagueAddresses:
         self._memory = memory
         self._dialer = dialer
         self._candidates = candidates
-        self._taken: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
-        self._waiting: list[tuple[m.Contact, m.Endpoint]] = []
-        self._since: float | None = None
-        self._agreed: dict[Connection, bool] = {}
-        self._heard: dict[Connection, m.Present] = {}
+        self._accepted_by_sender: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
+        self._dial_queue: list[tuple[m.Contact, m.Endpoint]] = []
+        self._delay_started_at: float | None = None
+        self._listing_consents: dict[Connection, bool] = {}
+        self._reports: dict[Connection, m.Present] = {}
 
-    def recall(self) -> None:
+    def dial_saved_colleagues(self) -> None:
         """Dial the colleagues that were named in earlier runs."""
-        for contact, listener in self._memory.named.items():
+        for contact, listener in self._memory.received_addresses.items():
             if self._people.view.circles_with(contact.author):
                 self._dial(contact, listener)
 
-    def shares_with(self, connection: Connection) -> bool:
+    def may_share_with(self, connection: Connection) -> bool:
         """Tell whether a peer may name this machine's address to colleagues, and theirs to this machine."""
-        is_direct = self._config.config.reach == "direct" and connection.route.way is Way.DIALLED
-        return is_direct and bool(self._common(connection))
+        is_direct = self._config.config.reach == "direct" and connection.route.kind is RouteKind.DIALLED
+        return is_direct and bool(self._shared_circles(connection))
 
-    def _common(self, connection: Connection) -> list[frozenset[AuthorId]]:
-        circles = (one.people for one in self._people.view.circles.values())
+    def _shared_circles(self, connection: Connection) -> list[frozenset[AuthorId]]:
+        circles = (circle.people for circle in self._people.view.circles.values())
         return [people for people in circles if connection.peer.author in people]
 
-    def note(self, connection: Connection, message: m.Seek | m.Present) -> None:
+    def on_message(self, connection: Connection, message: m.Seek | m.Present) -> None:
         """Keep a peer's message, which may come before the news of a new member."""
         if isinstance(message, m.Seek):
-            self._agreed[connection] = message.listed
+            self._listing_consents[connection] = message.listed
         else:
-            self._heard[connection] = message
+            self._reports[connection] = message
 
-    def forget(self, connection: Connection) -> None:
+    def on_disconnected(self, connection: Connection) -> None:
         """Act on the last messages of a connection that has ended."""
-        if connection in self._agreed:
-            self._list(connection, agreed=self._agreed.pop(connection))
-        self._take(connection, self._heard.pop(connection, m.Present()))
+        if connection in self._listing_consents:
+            self._update_listing(connection, has_consented=self._listing_consents.pop(connection))
+        self._accept_addresses(connection, self._reports.pop(connection, m.Present()))
 
-    def review(self) -> None:
+    def process_messages(self) -> None:
         """Act on the last messages: note the named colleagues, and list the connected ones who agree."""
-        for connection, present in self._heard.items():
-            self._take(connection, present)
-        for connection, agreed in self._agreed.items():
-            self._list(connection, agreed=agreed)
+        for connection, report in self._reports.items():
+            self._accept_addresses(connection, report)
+        for connection, has_consented in self._listing_consents.items():
+            self._update_listing(connection, has_consented=has_consented)
 
-    def _list(self, connection: Connection, *, agreed: bool) -> None:
+    def _update_listing(self, connection: Connection, *, has_consented: bool) -> None:
         listener = (
             connection.address,
             (connection.remote[1] if connection.outbound else connection.peer.port) or 0,
         )
-        if agreed and self.shares_with(connection) and is_beside(listener, connection.address):
-            self._memory.listed[contact_of(connection.peer)] = listener
+        if has_consented and self.may_share_with(connection) and is_beside(listener, connection.address):
+            self._memory.shareable_addresses[contact_of(connection.peer)] = listener
         else:
-            self._memory.listed.pop(contact_of(connection.peer), None)
+            self._memory.shareable_addresses.pop(contact_of(connection.peer), None)
 
-    def dial_due(self, now: float) -> float | None:
+    def dial_next_due(self, now: float) -> float | None:
         """Give the dialer the next named colleague, and return the seconds until another is due."""
-        connected = {connection.peer.device for connection in self._agreed}
-        self._waiting = [one for one in self._waiting if one[0].device not in connected]
-        if not self._waiting or sum(map(self.shares_with, self._agreed)) >= _ENOUGH:
-            self._since = None
+        connected = {connection.peer.device for connection in self._listing_consents}
+        self._dial_queue = [
+            colleague for colleague in self._dial_queue if colleague[0].device not in connected
+        ]
+        if (
+            not self._dial_queue
+            or sum(map(self.may_share_with, self._listing_consents)) >= _ENOUGH_COLLEAGUES
+        ):
+            self._delay_started_at = None
             return None
-        members = max(
-            (len(people) for connection in self._agreed for people in self._common(connection)), default=1
+        member_count = max(
+            (
+                len(people)
+                for connection in self._listing_consents
+                for people in self._shared_circles(connection)
+            ),
+            default=1,
         )
-        pause = _TURN_SECONDS * min(members, _MAX_COUNTED_MEMBERS)
-        if self._since is None:
-            self._since = now
-        elif now >= self._since + pause:
-            self._since = now
-            self._dial(*self._waiting.pop(0))
-        return self._since + pause - now
+        delay = _SECONDS_PER_MEMBER * min(member_count, _MAX_COUNTED_MEMBERS)
+        if self._delay_started_at is None:
+            self._delay_started_at = now
+        elif now >= self._delay_started_at + delay:
+            self._delay_started_at = now
+            self._dial(*self._dial_queue.pop(0))
+        return self._delay_started_at + delay - now
 
-    def for_peer(self, connection: Connection) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
+    def addresses_for(self, connection: Connection) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
         """Choose addresses for a peer. Each connection gets other ones, so no member is dialled by all."""
-        if not self._agreed.get(connection):
+        if not self._listing_consents.get(connection):
             return ()
-        found = self._fitting(connection, tuple(self._memory.listed.items()))
-        found.sort(key=lambda one: lookup_hash(one[0].author, connection.peer.transcript))
-        return tuple(found[: m.MAX_COLLEAGUES])
+        colleagues = self._filter_shareable(connection, tuple(self._memory.shareable_addresses.items()))
+        colleagues.sort(key=lambda colleague: lookup_hash(colleague[0].author, connection.peer.transcript))
+        return tuple(colleagues[: m.MAX_COLLEAGUES])
 
-    def _take(self, connection: Connection, present: m.Present) -> None:
-        for named in self._fitting(connection, present.colleagues):
-            taken = self._taken.setdefault(connection.peer.author, set())
-            if named not in taken and len(taken) < _MAX_ACCEPTED_ADDRESSES:
-                taken.add(named)
-                self._memory.named.update([named])
-                self._waiting.append(named)
+    def _accept_addresses(self, connection: Connection, report: m.Present) -> None:
+        for colleague in self._filter_shareable(connection, report.colleagues):
+            accepted = self._accepted_by_sender.setdefault(connection.peer.author, set())
+            if colleague not in accepted and len(accepted) < _MAX_ACCEPTED_ADDRESSES:
+                accepted.add(colleague)
+                self._memory.received_addresses.update([colleague])
+                self._dial_queue.append(colleague)
 
-    def _fitting(
-        self, connection: Connection, named: tuple[tuple[m.Contact, m.Endpoint], ...]
+    def _filter_shareable(
+        self, connection: Connection, colleagues: tuple[tuple[m.Contact, m.Endpoint], ...]
     ) -> list[tuple[m.Contact, m.Endpoint]]:
-        if not (named and self.shares_with(connection)):
+        if not (colleagues and self.may_share_with(connection)):
             return []
         view = self._people.view
-        common = self._common(connection)
+        shared_circles = self._shared_circles(connection)
         return [
             (contact, listener)
-            for contact, listener in named
+            for contact, listener in colleagues
             if contact.device != connection.peer.device
             and (contact.author, contact.device) not in view.removed
             and contact.author not in view.blocked
-            and any(contact.author in people for people in common)
+            and any(contact.author in people for people in shared_circles)
             and is_beside(listener, connection.address)
         ]
 
     def _dial(self, contact: m.Contact, listener: m.Endpoint) -> None:
         if contact.device not in self._candidates.devices():
-            self._candidates.met(contact.device, contact.author)
-        self._dialer.remember(contact.device, (listener,), Found.INTRODUCED.value)
+            self._candidates.add_device(contact.device, contact.author)
+        self._dialer.add_addresses(contact.device, (listener,), Found.INTRODUCED.value)

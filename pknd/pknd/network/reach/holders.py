@@ -8,35 +8,41 @@ from contextlib import suppress
 from pkn_protocol.channel.messages import Contact
 from pkn_protocol.records.model import Record
 from pknd.network.channel.connection import Connection
-from pknd.network.reach.meetings import Meetings
+from pknd.network.reach.meetings import MeetingScheduler
 from pknd.social.circles.holders import present_copies
 from pknd.storage.store.contents.circle_contents import stated_copies
 
 _MAX_DIALLED_HOLDERS = 4
-_PATIENCE_SECONDS = 5.0
+_TIMEOUT_SECONDS = 5.0
 
 
-async def reach_holder(meetings: Meetings, record: Record) -> None:
+async def reach_holder(meetings: MeetingScheduler, record: Record) -> None:
     """Try to connect to a machine that has a file, unless one is connected."""
     env, view, network = meetings.env, meetings.people.view, meetings.network
     if record.kind != "file" or not (members := view.members(record.audience or "") - view.blocked):
         return
-    stated = await env.store.read(lambda db: stated_copies(db, now=env.now(), of=record.id))
-    copies = present_copies({**stated.get(record.id, {}), (record.author, record.by): 0}, members, view)
+    copies_by_version = await env.store.read(lambda db: stated_copies(db, now=env.now(), of=record.id))
+    copies = present_copies(
+        {**copies_by_version.get(record.id, {}), (record.author, record.by): 0}, members, view
+    )
     contacts = [Contact(device, author) for author, device in copies if device != env.keys.device]
-    if any(network.is_connected(one.device) for one in contacts):
+    if any(network.is_connected(contact.device) for contact in contacts):
         return
-    present = meetings.friends.present()
-    contacts.sort(key=lambda one: one not in present)
-    tries = [meetings.tasks.begin(reach_device(meetings, one)) for one in contacts[:_MAX_DIALLED_HOLDERS]]
+    present = meetings.friends.present_contacts()
+    contacts.sort(key=lambda contact: contact not in present)
+    attempts = [
+        meetings.tasks.begin(reach_device(meetings, contact)) for contact in contacts[:_MAX_DIALLED_HOLDERS]
+    ]
     # The download then tells the user that nobody has the file.
     with suppress(TimeoutError):
-        async with asyncio.timeout(_PATIENCE_SECONDS):
-            while tries and not any(network.is_connected(one.device) for one in contacts):
-                tries = list((await asyncio.wait(tries, return_when=asyncio.FIRST_COMPLETED))[1])
+        async with asyncio.timeout(_TIMEOUT_SECONDS):
+            while attempts and not any(network.is_connected(contact.device) for contact in contacts):
+                attempts = list((await asyncio.wait(attempts, return_when=asyncio.FIRST_COMPLETED))[1])
 
 
-async def reach_device(meetings: Meetings, contact: Contact, friend: Connection | None = None) -> None:
+async def reach_device(
+    meetings: MeetingScheduler, contact: Contact, friend: Connection | None = None
+) -> None:
     """Connect to a device through a common friend, or at a known address."""
     await meetings.meet_now(contact, friend)
     if not meetings.network.is_connected(contact.device):

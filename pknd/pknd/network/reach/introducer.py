@@ -16,7 +16,7 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.route import contact_of
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.pipes import Pipe, Pipes
-from pknd.network.reach.requests import Declined, RateLimit, Requests
+from pknd.network.reach.requests import Declined, RateLimit, RequestLimiter
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -26,7 +26,7 @@ PAIR_BURST, PAIR_RATE = 16, 0.5
 
 
 @value_class
-class _Wishes:
+class _SeekRequest:
     people: frozenset[bytes]
     guests: frozenset[bytes]
     handles: tuple[bytes, ...]
@@ -42,7 +42,7 @@ class Introducer:
         people: CurrentView,
         network: Network,
         addresses: OwnAddresses,
-        requests: Requests,
+        requests: RequestLimiter,
         tasks: Tasks,
     ) -> None:
         self.pipes = Pipes(env, config)
@@ -52,33 +52,41 @@ class Introducer:
         self._addresses = addresses
         self._requests = requests
         self._tasks = tasks
-        self._served: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
-        self._wishes: dict[Connection, _Wishes] = {}
-        self._pairs = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
+        self._served_cache: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
+        self._seek_requests: dict[Connection, _SeekRequest] = {}
+        self._pair_limit = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
-    def note(self, connection: Connection, seek: m.Seek) -> None:
+    def on_seek(self, connection: Connection, seek: m.Seek) -> None:
         """Keep what a peer seeks, also that of a stranger whom the user may trust later."""
         if not connection.is_relayed:
-            self._wishes[connection] = _Wishes(frozenset(seek.people), frozenset(seek.guests), seek.handles)
+            self._seek_requests[connection] = _SeekRequest(
+                frozenset(seek.people), frozenset(seek.guests), seek.handles
+            )
 
     def forget(self, connection: Connection) -> None:
-        self._wishes.pop(connection, None)
+        self._seek_requests.pop(connection, None)
 
-    def present_for(self, connection: Connection) -> m.Present:
+    def present_message_for(self, connection: Connection) -> m.Present:
         """Say whom a peer can meet through this machine now."""
-        if connection not in self._wishes:
+        if connection not in self._seek_requests:
             return m.Present()
         contacts = tuple(
-            contact_of(other.peer) for other in self._wishes if self._may_meet(connection, other)
+            contact_of(other.peer) for other in self._seek_requests if self._may_meet(connection, other)
         )
-        trusts = self._serves(connection)
-        if not (trusts or contacts):
+        is_served = self._is_served(connection)
+        if not (is_served or contacts):
             return m.Present()
         # A peer on the local network is behind the same router as this machine.
-        seen = connection.address if is_public(connection.address) else self._addresses.router()
-        listeners = self._addresses.open_listeners() if trusts else ()
+        observed_address = (
+            connection.address if is_public(connection.address) else self._addresses.router_address()
+        )
+        listeners = self._addresses.open_listeners() if is_served else ()
         return m.Present(
-            contacts[: m.MAX_PRESENT_CONTACTS], seen, listeners, trusts, self._config.config.helper
+            contacts[: m.MAX_PRESENT_CONTACTS],
+            observed_address,
+            listeners,
+            is_served,
+            self._config.config.helper,
         )
 
     async def introduce(self, connection: Connection, request: m.Introduce) -> m.Arranged:
@@ -86,7 +94,7 @@ class Introducer:
         other = self._network.connections.get(request.device)
         if other is None or not self._may_meet(connection, other):
             raise Declined
-        self._pairs.take((connection.peer.author, request.device))
+        self._pair_limit.take((connection.peer.author, request.device))
         wait_ms = min(m.MAX_WAIT_MS, round((connection.rtt_ms or 0) / 2))
         meet = m.Meet(as_observed(request.offer, connection.address), contact_of(connection.peer), wait_ms)
         reply = await self._requests.ask(other, meet)
@@ -94,62 +102,70 @@ class Introducer:
 
     async def relay(self, connection: Connection, request: m.Relay) -> m.Arranged:
         """Grant a pipe, and return the asker's ticket; raises Declined."""
-        other, handle = self._other_end(connection, request)
-        self._pairs.take((handle or connection.peer.author, other.peer.device))
-        granted: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        piping = self._tasks.begin(self._pipe(connection, other, handle, granted))
-        await asyncio.wait((granted, piping), return_when=asyncio.FIRST_COMPLETED)
-        if granted.done():
-            return m.Arranged(ticket=granted.result())
-        error = None if piping.cancelled() else piping.exception()
+        other, handle = self._find_other_end(connection, request)
+        self._pair_limit.take((handle or connection.peer.author, other.peer.device))
+        granted_ticket: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+        pipe_task = self._tasks.begin(self._run_pipe(connection, other, handle, granted_ticket))
+        await asyncio.wait((granted_ticket, pipe_task), return_when=asyncio.FIRST_COMPLETED)
+        if granted_ticket.done():
+            return m.Arranged(ticket=granted_ticket.result())
+        error = None if pipe_task.cancelled() else pipe_task.exception()
         raise error or Declined
 
-    async def _pipe(
-        self, connection: Connection, other: Connection, handle: bytes | None, granted: asyncio.Future[bytes]
+    async def _run_pipe(
+        self,
+        connection: Connection,
+        other: Connection,
+        handle: bytes | None,
+        granted_ticket: asyncio.Future[bytes],
     ) -> None:
-        served = [end for end in (connection, other) if self._serves(end)]
-        if not served:
+        served_ends = [end for end in (connection, other) if self._is_served(end)]
+        if not served_ends:
             raise Declined
 
         def is_allowed() -> bool:
             blocked = self._people.view.blocked
-            return all(map(self._serves, served)) and blocked.isdisjoint(
+            return all(map(self._is_served, served_ends)) and blocked.isdisjoint(
                 (connection.peer.author, other.peer.author)
             )
 
-        guest = None if served[0] is connection else handle or connection.peer.author
-        pipe, tickets = Pipe(served[0].peer.author, guest, is_allowed), self._network.tickets
-        with self.pipes.place(pipe), tickets.issue() as (first, asker), tickets.issue() as (second, asked):
-            await self._requests.ask(other, m.Come(second, contact_of(connection.peer), handle))
-            granted.set_result(first)
-            await self.pipes.join(pipe, await asker, await asked)
+        guest = None if served_ends[0] is connection else handle or connection.peer.author
+        pipe, tickets = Pipe(served_ends[0].peer.author, guest, is_allowed), self._network.tickets
+        with (
+            self.pipes.reserve(pipe),
+            tickets.issue() as (caller_ticket, caller_socket),
+            tickets.issue() as (callee_ticket, callee_socket),
+        ):
+            await self._requests.ask(other, m.Come(callee_ticket, contact_of(connection.peer), handle))
+            granted_ticket.set_result(caller_ticket)
+            await self.pipes.join(pipe, await caller_socket, await callee_socket)
 
-    def _other_end(self, connection: Connection, request: m.Relay) -> tuple[Connection, bytes | None]:
-        for other, wishes in self._wishes.items():
+    def _find_other_end(self, connection: Connection, request: m.Relay) -> tuple[Connection, bytes | None]:
+        for other, seek in self._seek_requests.items():
             if other.peer.device == request.device and self._may_meet(connection, other):
                 return other, None
-            if request.proof is not None and other is not connection and self._serves(other):
-                for handle in wishes.handles:
+            if request.proof is not None and other is not connection and self._is_served(other):
+                for handle in seek.handles:
                     if compare_digest(handle_proof(handle, connection.peer.transcript), request.proof):
                         return other, handle
         raise Declined
 
-    def _serves(self, connection: Connection) -> bool:
+    def _is_served(self, connection: Connection) -> bool:
         if (connection.peer.author, connection.peer.device) in self._people.view.removed:
             return False
         view = self._people.view
-        if self._served[0] is not view:
-            self._served = view, view.trusted.union({view.me}, *view.colleagues.values())
-        return self._config.config.reach != "off" and connection.peer.author in self._served[1]
+        if self._served_cache[0] is not view:
+            self._served_cache = view, view.trusted.union({view.me}, *view.colleagues.values())
+        return self._config.config.reach != "off" and connection.peer.author in self._served_cache[1]
 
-    def _may_meet(self, one: Connection, other: Connection) -> bool:
-        if one is other or not (self._serves(one) or self._serves(other)):
+    def _may_meet(self, connection: Connection, other: Connection) -> bool:
+        if connection is other or not (self._is_served(connection) or self._is_served(other)):
             return False
-        return self._asks_for(one, other) and self._asks_for(other, one)
+        return self._asks_for(connection, other) and self._asks_for(other, connection)
 
     def _asks_for(self, connection: Connection, other: Connection) -> bool:
-        wishes = self._wishes.get(connection)
-        if wishes is None:
+        seek = self._seek_requests.get(connection)
+        if seek is None:
             return False
-        named = wishes.people if self._serves(other) else wishes.guests
-        return lookup_hash(other.peer.author, connection.peer.transcript) in named
+        wanted_hashes = seek.people if self._is_served(other) else seek.guests
+        return lookup_hash(other.peer.author, connection.peer.transcript) in wanted_hashes

@@ -12,12 +12,12 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import REACH
 
-UNPUNCHABLE_MS = 24 * 3_600_000
+PUNCH_BACKOFF_MS = 24 * 3_600_000
 """Routers are seldom replaced, but laptops move."""
 _MAX_ENTRIES = 256
 
 
-class Memory:
+class ReachMemory:
     """Devices that could not be punched, people who met through an introducer, addresses of colleagues."""
 
     def __init__(self, env: Environment) -> None:
@@ -25,68 +25,76 @@ class Memory:
         """People who joined by an invitation with introducers, the latest last."""
         self.inviters: list[tuple[AuthorId, AuthorId]] = []
         """People whose invitation the user accepted, each with one of its introducers."""
-        self.listed: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
+        self.shareable_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
         """Colleagues who let this machine name their address to others."""
-        self.named: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
+        self.received_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
         """Addresses that colleagues have named."""
-        self._unpunchable: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
+        self._failed_punches: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
         self._env = env
         self._saved: dict[str, Any] | None = None
         """None until the facts are loaded. A write before that would erase them."""
 
     async def load(self) -> None:
         saved = await self._env.store.read(REACH.get)
-        self._saved = found = saved or self._encoded()
-        self.guests = [_author(guest) for guest in found.get("guests", ())]
-        self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
-        self.listed.update(_listeners(found.get("listed", [])))
-        self.named.update(_listeners(found.get("named", [])))
-        self._unpunchable.update(
-            {DeviceId(bytes.fromhex(device)): at for device, at in found.get("unpunchable", ())}
+        self._saved = facts = saved or self._encode()
+        self.guests = [_decode_author(guest) for guest in facts.get("guests", ())]
+        self.inviters = [
+            (_decode_author(inviter), _decode_author(friend)) for inviter, friend in facts.get("inviters", ())
+        ]
+        self.shareable_addresses.update(_decode_listeners(facts.get("listed", [])))
+        self.received_addresses.update(_decode_listeners(facts.get("named", [])))
+        self._failed_punches.update(
+            {DeviceId(bytes.fromhex(device)): failed_at for device, failed_at in facts.get("unpunchable", ())}
         )
 
     async def save(self) -> None:
         """Write what has changed."""
-        if self._saved is not None and (encoded := self._encoded()) != self._saved:
+        if self._saved is not None and (encoded := self._encode()) != self._saved:
             # The write happens even if this call is cancelled.
             self._saved = {}
             await self._env.store.write(lambda db: REACH.put(db, encoded))
             self._saved = encoded
 
     def is_unpunchable(self, device: DeviceId) -> bool:
-        return 0 <= self._env.now() - self._unpunchable.get(device, 0) < UNPUNCHABLE_MS
+        return 0 <= self._env.now() - self._failed_punches.get(device, 0) < PUNCH_BACKOFF_MS
 
-    def note_punch(self, device: DeviceId, *, worked: bool) -> None:
-        self._unpunchable.pop(device, None)
+    def record_punch(self, device: DeviceId, *, worked: bool) -> None:
+        self._failed_punches.pop(device, None)
         if not worked:
-            self._unpunchable[device] = self._env.now()
+            self._failed_punches[device] = self._env.now()
 
     def forget_punches(self) -> None:
-        self._unpunchable.clear()
+        self._failed_punches.clear()
 
-    def _encoded(self) -> dict[str, Any]:
+    def _encode(self) -> dict[str, Any]:
         return {
             "guests": [guest.hex() for guest in self.guests[-_MAX_ENTRIES:]],
             "inviters": [[inviter.hex(), friend.hex()] for inviter, friend in self.inviters[-_MAX_ENTRIES:]],
-            "listed": [[one.device.hex(), one.author.hex(), *at] for one, at in self.listed.items()],
-            "named": [[one.device.hex(), one.author.hex(), *at] for one, at in self.named.items()],
-            "unpunchable": [[device.hex(), at] for device, at in self._unpunchable.items()],
+            "listed": [
+                [contact.device.hex(), contact.author.hex(), *at]
+                for contact, at in self.shareable_addresses.items()
+            ],
+            "named": [
+                [contact.device.hex(), contact.author.hex(), *at]
+                for contact, at in self.received_addresses.items()
+            ],
+            "unpunchable": [[device.hex(), at] for device, at in self._failed_punches.items()],
         }
 
 
-def note_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
-    """Add to `Memory.inviters` before the daemon starts."""
+def save_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
+    """Add to `ReachMemory.inviters` before the daemon starts."""
     facts = REACH.get(db) or {}
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
     REACH.put(db, facts)
 
 
-def _listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:
+def _decode_listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:
     return {
-        Contact(DeviceId(bytes.fromhex(device)), _author(author)): (host, port)
+        Contact(DeviceId(bytes.fromhex(device)), _decode_author(author)): (host, port)
         for device, author, host, port in saved
     }
 
 
-def _author(text: str) -> AuthorId:
+def _decode_author(text: str) -> AuthorId:
     return AuthorId(bytes.fromhex(text))

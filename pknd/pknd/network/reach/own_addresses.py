@@ -26,56 +26,66 @@ class OwnAddresses:
         mapper: PortMapper,
     ) -> None:
         self.interfaces: list[IPv4Interface] = []
-        self.ipv6: str | None = None
+        self.public_ipv6: str | None = None
         self.was_dialled = False
         """Whether a peer has dialled this machine from the internet since the network last changed."""
-        self._only = None if listen_host is None or ip_address(listen_host).is_unspecified else listen_host
+        self._bound_host = (
+            None if listen_host is None or ip_address(listen_host).is_unspecified else listen_host
+        )
         self._network = network
         self._friends = friends
         self._mapper = mapper
 
     async def read_interfaces(self) -> None:
         """Look at the interfaces that the daemon listens on."""
-        found = [ip for adapter in await asyncio.to_thread(ifaddr.get_adapters) for ip in adapter.ips]
-        prefixes = {ip.ip if isinstance(ip.ip, str) else ip.ip[0]: ip.network_prefix for ip in found}
-        hosts = [host for host in prefixes if self._only in (None, host) and not is_loopback(host)]
+        ips = [ip for adapter in await asyncio.to_thread(ifaddr.get_adapters) for ip in adapter.ips]
+        prefixes = {ip.ip if isinstance(ip.ip, str) else ip.ip[0]: ip.network_prefix for ip in ips}
+        hosts = [host for host in prefixes if self._bound_host in (None, host) and not is_loopback(host)]
         self.interfaces = [IPv4Interface((host, prefixes[host])) for host in hosts if not is_ipv6(host)]
-        self.ipv6 = next((host for host in hosts if is_ipv6(host) and is_public(host)), None)
+        self.public_ipv6 = next((host for host in hosts if is_ipv6(host) and is_public(host)), None)
 
-    def own_ipv4(self) -> str | None:
+    def interface_public_ipv4(self) -> str | None:
         """Return a public IPv4 address that this machine has itself."""
-        return next((str(one.ip) for one in self.interfaces if is_public(str(one.ip))), None)
+        return next(
+            (str(interface.ip) for interface in self.interfaces if is_public(str(interface.ip))), None
+        )
 
-    def router(self) -> str | None:
+    def router_address(self) -> str | None:
         """Return the public IPv4 address that most friends beyond the local network see."""
-        mapped = self._mapper.external
-        return self._seen(from_outside=True) or (mapped[0] if mapped else None)
+        mapped = self._mapper.external_address
+        return self._observed_address(from_outside=True) or (mapped[0] if mapped else None)
 
-    def ipv4(self) -> str | None:
+    def public_ipv4(self) -> str | None:
         """Return the best guess at the address from which this machine's connections reach the internet."""
-        return self.own_ipv4() or self.router() or self._seen(from_outside=False)
+        return (
+            self.interface_public_ipv4()
+            or self.router_address()
+            or self._observed_address(from_outside=False)
+        )
 
     def open_listeners(self) -> tuple[m.Endpoint, ...]:
         """List the public addresses at which the listener is likely to answer."""
-        if not self._friends.goes_direct:
+        if not self._friends.allows_direct:
             return ()
-        host = self.ipv4() if self.was_dialled else self.own_ipv4()
-        listener = self._mapper.external or (None if host is None else (host, self._network.port))
+        host = self.public_ipv4() if self.was_dialled else self.interface_public_ipv4()
+        listener = self._mapper.external_address or (None if host is None else (host, self._network.port))
         return () if listener is None else (listener,)
 
-    def offer(self, port: int, *, local: bool) -> m.Offer:
-        """Make an offer to punch from a port. `local` adds the addresses on the local network."""
-        hosts = tuple(host for host in (self.ipv4(), self.ipv6) if host is not None)
+    def make_offer(self, port: int, *, include_local: bool) -> m.Offer:
+        """Make an offer to punch from a port. `include_local` adds the addresses on the local network."""
+        hosts = tuple(host for host in (self.public_ipv4(), self.public_ipv6) if host is not None)
         # The user may have forwarded the port by hand, so the router's address is worth a try.
-        guessed = [*hosts, *(str(one.ip) for one in self.interfaces if local)]
-        listeners = dict.fromkeys((*self.open_listeners(), *((host, self._network.port) for host in guessed)))
+        guessed_hosts = [*hosts, *(str(interface.ip) for interface in self.interfaces if include_local)]
+        listeners = dict.fromkeys(
+            (*self.open_listeners(), *((host, self._network.port) for host in guessed_hosts))
+        )
         return m.Offer(port, hosts, tuple(listeners)[: m.MAX_LISTENERS])
 
-    def _seen(self, *, from_outside: bool) -> str | None:
+    def _observed_address(self, *, from_outside: bool) -> str | None:
         votes = Counter(
-            told.seen
-            for connection, told in self._friends.reports()
-            if told.seen and is_public(told.seen) and not is_ipv6(told.seen)
+            report.seen
+            for connection, report in self._friends.reports()
+            if report.seen and is_public(report.seen) and not is_ipv6(report.seen)
             if is_public(connection.address) == from_outside and connection.route.tunnel is None
         )
         return votes.most_common(1)[0][0] if votes else None

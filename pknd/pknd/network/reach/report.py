@@ -13,7 +13,7 @@ from pknd.network.channel.network import Network
 from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import join_address
 from pknd.network.port_mapping.mapper import PortMapper
-from pknd.network.reach.pipes import limits_of
+from pknd.network.reach.pipes import pipe_limits
 from pknd.network.reach.service import Reach
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
@@ -22,7 +22,7 @@ _MAX_NAMED_INTRODUCERS = 3
 
 
 @value_class
-class ReachReport:
+class ReachReporter:
     """Maker of the report from what the router and friends have said."""
 
     config: ConfigFile
@@ -37,58 +37,58 @@ class ReachReport:
         names = tuple(
             dict.fromkeys(
                 self.people.view.name(connection.peer.author)[0]
-                for connection, told in self.reach.friends.reports()
-                if (told.trusts or told.contacts)
-                and (is_public(connection.address) or connection.route.tunnel or told.seen)
+                for connection, report in self.reach.friends.reports()
+                if (report.trusts or report.contacts)
+                and (is_public(connection.address) or connection.route.tunnel or report.seen)
             )
         )
         return replace(
-            self._verdict(names),
+            self._assess_reachability(names),
             introducers=names,
             port_waits=NoticeCode.PORT_NOT_ASKED.marks(self.mapper.problem),
             helper=config.helper,
             pipes=len(pipes),
             relayed_bytes=pipes.bytes_today(),
-            most_relayed_bytes=limits_of(config).daily,
+            most_relayed_bytes=pipe_limits(config).bytes_per_day,
         )
 
-    def _verdict(self, introducers: tuple[str, ...]) -> Reachability:
+    def _assess_reachability(self, introducers: tuple[str, ...]) -> Reachability:
         friends, addresses = self.reach.friends, self.reach.addresses
-        if self.network.absent:
+        if self.network.pending_address:
             return Reachability("closed", "not reachable: it waits for its address")
-        if own := self.reach.public.own():
-            named = join_address(*own)
+        if public_address := self.reach.public_addresses.own_address():
+            address_text = join_address(*public_address)
             return Reachability(
-                "open", f"reachable at {named}, says the setting public_address", address=named
+                "open", f"reachable at {address_text}, says the setting public_address", address=address_text
             )
         if self.config.config.reach == "off":
-            direct = NextStep(Step.CHANGE_SETTING, {"setting": "reach", "value": "direct"})
-            return Reachability("off", "not reachable through friends", Notice("reach is off", direct))
-        if not friends.takes_part:
+            enable_direct = NextStep(Step.CHANGE_SETTING, {"setting": "reach", "value": "direct"})
+            return Reachability("off", "not reachable through friends", Notice("reach is off", enable_direct))
+        if not friends.allows_introductions:
             return Reachability("closed", "not reachable: it listens on this machine only")
         if listeners := addresses.open_listeners():
             address = join_address(*listeners[0])
-            opened = f" (opened by {self.mapper.method})" if self.mapper.method else ""
-            doubt = "" if addresses.was_dialled else ", unless a firewall blocks it"
-            return Reachability("open", f"reachable at {address}{opened}{doubt}", address=address)
-        forward = f"forward TCP port {self.network.port} on your router to this machine"
+            opened_by = f" (opened by {self.mapper.protocol_name})" if self.mapper.protocol_name else ""
+            caveat = "" if addresses.was_dialled else ", unless a firewall blocks it"
+            return Reachability("open", f"reachable at {address}{opened_by}{caveat}", address=address)
+        port_advice = f"forward TCP port {self.network.port} on your router to this machine"
         problem = self.mapper.problem
         if NoticeCode.SECOND_ROUTER.marks(problem):
-            forward = "ask your provider for a public address or IPv6"
+            port_advice = "ask your provider for a public address or IPv6"
         if introducers:
             names = short_list(introducers, _MAX_NAMED_INTRODUCERS)
-            is_slow = friends.goes_direct and any(
+            is_slow = friends.allows_direct and any(
                 connection.is_relayed for connection in self.network.connections.values()
             )
-            advice = f"for direct connections, {forward}" if is_slow else ""
+            advice = f"for direct connections, {port_advice}" if is_slow else ""
             return Reachability("introduced", f"reachable through {names}", advice)
         if NoticeCode.PORT_NOT_ASKED.marks(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
-        if self.discovery.is_denied() or not (addresses.interfaces or addresses.ipv6):
+        if self.discovery.is_denied() or not (addresses.interfaces or addresses.public_ipv6):
             return Reachability("closed", "no known way to this machine")
         advice = "connect to a friend whose machine is reachable"
         return Reachability(
             "closed",
             "no known way to this machine" + (f": {problem}" if problem else ""),
-            f"{advice}, or {forward}" if friends.goes_direct else advice,
+            f"{advice}, or {port_advice}" if friends.allows_direct else advice,
         )

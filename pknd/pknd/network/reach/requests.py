@@ -9,18 +9,18 @@ from cachetools import LRUCache
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pknd.network.channel.budgets import Bucket
+from pknd.network.channel.budgets import TokenBucket
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 
 Request: TypeAlias = m.Introduce | m.Meet | m.Relay | m.Come
 
-BURST, RATE = 128, 4.0
+REQUEST_BURST, REQUEST_RATE = 128, 4.0
 """Requests of one device at once, and a second after that. More is a fault, so this side sends half."""
-ANSWER_SECONDS = 4.0
+HOP_TIMEOUT_SECONDS = 4.0
 """For each connection that a request travels over."""
 _MAX_BUCKETS = 4096
-_WORDS = {
+_DECLINE_MESSAGES = {
     m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
     m.ReachState.BUSY: "too many connections at the moment",
     m.ReachState.EXHAUSTED: "today's limit for relayed traffic is used up",
@@ -31,7 +31,7 @@ class Declined(ConnectionRefusedError):
     """A request that was not granted."""
 
     def __init__(self, state: m.ReachState = m.ReachState.UNAVAILABLE) -> None:
-        super().__init__(_WORDS[state])
+        super().__init__(_DECLINE_MESSAGES[state])
         self.state = state
 
 
@@ -42,43 +42,43 @@ class RateLimit:
         self._burst = burst
         self._rate = rate
         self._clock = clock
-        self._buckets: LRUCache[Hashable, Bucket] = LRUCache(_MAX_BUCKETS)
+        self._buckets: LRUCache[Hashable, TokenBucket] = LRUCache(_MAX_BUCKETS)
 
     def take(self, key: Hashable) -> None:
         """Count one use; raises Declined if it is one too many."""
         now = self._clock()
-        bucket = self._buckets.setdefault(key, Bucket(self._burst, self._rate, now))
-        if not bucket.allows(1, now):
+        bucket = self._buckets.setdefault(key, TokenBucket(self._burst, self._rate, now))
+        if not bucket.try_consume(1, now):
             raise Declined(m.ReachState.BUSY)
 
 
-class Requests:
+class RequestLimiter:
     """Counter of requests in both directions."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
-        self._sent = RateLimit(BURST / 2, RATE / 2, clock)
-        self._received = RateLimit(BURST, RATE, clock)
+        self._send_limit = RateLimit(REQUEST_BURST / 2, REQUEST_RATE / 2, clock)
+        self._receive_limit = RateLimit(REQUEST_BURST, REQUEST_RATE, clock)
 
     async def ask(self, connection: Connection, request: Request) -> m.Arranged:
         """Make a request within this side's budget; raises Declined."""
-        self._sent.take(connection.peer.device)
-        return await granted(connection, request)
+        self._send_limit.take(connection.peer.device)
+        return await request_or_raise(connection, request)
 
-    def count(self, connection: Connection) -> None:
+    def count_incoming(self, connection: Connection) -> None:
         """Count a request of a peer; raises ChannelError if it is one too many."""
         try:
-            self._received.take(connection.peer.device)
+            self._receive_limit.take(connection.peer.device)
         except Declined:
             raise ChannelError(CloseCode.OVER_BUDGET, "too many requests for connections") from None
 
 
-async def granted(connection: Connection, request: Request) -> m.Arranged:
+async def request_or_raise(connection: Connection, request: Request) -> m.Arranged:
     """Return the reply that grants a request; raises Declined."""
     hops = 2 if isinstance(request, m.Introduce | m.Relay) else 1
     try:
-        reply = await connection.request(request, timeout_s=hops * ANSWER_SECONDS)
+        reply = await connection.request(request, timeout_s=hops * HOP_TIMEOUT_SECONDS)
     except (ConnectionClosed, TimeoutError) as error:
-        connection.check()
+        connection.check_alive()
         raise Declined from error
     if not isinstance(reply, m.Arranged):
         raise Declined

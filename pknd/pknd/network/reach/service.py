@@ -16,20 +16,20 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.route import Way
+from pknd.network.channel.route import RouteKind
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.reach.colleagues import ColleagueAddresses
 from pknd.network.reach.connections import SocketOpener
-from pknd.network.reach.direct import Direct
+from pknd.network.reach.direct import DirectConnector
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.introducer import Introducer
-from pknd.network.reach.meetings import Meetings
-from pknd.network.reach.memory import Memory
+from pknd.network.reach.meetings import MeetingScheduler
+from pknd.network.reach.memory import ReachMemory
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.public_address import PublicAddresses
-from pknd.network.reach.requests import Declined, RateLimit, Request, Requests
+from pknd.network.reach.requests import Declined, RateLimit, Request, RequestLimiter
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -44,11 +44,11 @@ _MAX_INTERVAL_SECONDS = 30.0
 
 
 @dataclass(slots=True)
-class _Told:
+class _SentMessages:
     """Messages that a peer has got last. A peer that got none assumes empty ones."""
 
     messages: tuple[m.Seek, m.Present] = field(default=(m.Seek(), m.Present()))
-    sending: bool = False
+    is_sending: bool = False
 
 
 class Reach:
@@ -68,43 +68,45 @@ class Reach:
         self._config = config
         self._network = network
         self._wake = env.store.changes.wakeup(Topic.PEOPLE, Topic.PORT)
-        self._told: dict[Connection, _Told] = {}
-        self._offer = m.Offer()
-        self._tasks = tasks = Tasks(_failed)
-        self._requests = requests = Requests(env.monotonic)
-        self._strangers = RateLimit(_STRANGER_BURST, _STRANGER_RATE, env.monotonic)
-        self.memory = memory = Memory(env)
+        self._sent_messages: dict[Connection, _SentMessages] = {}
+        self._last_offer = m.Offer()
+        self._tasks = tasks = Tasks(_log_task_failure)
+        self._requests = requests = RequestLimiter(env.monotonic)
+        self._stranger_limit = RateLimit(_STRANGER_BURST, _STRANGER_RATE, env.monotonic)
+        self.memory = memory = ReachMemory(env)
         self.friends = friends = Friends(env, config, people, memory)
         self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
         self._colleagues = ColleagueAddresses(config, people, memory, dialer, candidates)
-        self.public = PublicAddresses(env, config, network, friends, dialer, {})
+        self.public_addresses = PublicAddresses(env, config, network, friends, dialer, {})
         self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
-        self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
-        self.connections = connections = SocketOpener(network, friends, direct, requests, tasks)
-        self.meetings = Meetings(
-            env, people, network, dialer, friends, memory, direct, connections, tasks, self._wake.set
+        self._direct_connector = direct = DirectConnector(
+            network, friends, addresses, memory, requests, tasks, env.monotonic
         )
-        network.open_socket = lambda connection: tasks.begin(connections.for_blocks(connection))
+        self.socket_opener = socket_opener = SocketOpener(network, friends, direct, requests, tasks)
+        self.meetings = MeetingScheduler(
+            env, people, network, dialer, friends, memory, direct, socket_opener, tasks, self._wake.set
+        )
+        network.open_socket = lambda connection: tasks.begin(socket_opener.open_for_blocks(connection))
 
     async def run(self) -> None:
         """Keep peers informed and meet friends, as long as the daemon runs."""
         await self.memory.load()
-        self._colleagues.recall()
+        self._colleagues.dial_saved_colleagues()
         await self.friends.read_invitations()
         await self.addresses.read_interfaces()
         while True:
-            if (offer := self.addresses.offer(0, local=True)) != self._offer:
-                self._offer = offer
+            if (offer := self.addresses.make_offer(0, include_local=True)) != self._last_offer:
+                self._last_offer = offer
                 self.meetings.retry_all()
-            self._colleagues.review()
-            self._tell_all()
-            if self.public.heard:
-                self._tasks.begin(self.public.take())
+            self._colleagues.process_messages()
+            self._send_updates()
+            if self.public_addresses.pending_reports:
+                self._tasks.begin(self.public_addresses.save_reported())
             self._tasks.begin(self.memory.save())
-            pauses = self.meetings.begin_due(), self._colleagues.dial_due(self._clock())
-            pause = min(filter(None, (*pauses, _MAX_INTERVAL_SECONDS)))
+            delays = self.meetings.start_due_meetings(), self._colleagues.dial_next_due(self._clock())
+            delay = min(filter(None, (*delays, _MAX_INTERVAL_SECONDS)))
             await asyncio.sleep(_MIN_INTERVAL_SECONDS)
-            if not await self._wake.wait(pause - _MIN_INTERVAL_SECONDS):
+            if not await self._wake.wait(delay - _MIN_INTERVAL_SECONDS):
                 # Temporary IPv6 addresses change while the network stays the same.
                 await self.addresses.read_interfaces()
 
@@ -115,38 +117,38 @@ class Reach:
 
     def met(self, connection: Connection) -> None:
         """Note a new connection."""
-        self._told[connection] = _Told()
+        self._sent_messages[connection] = _SentMessages()
         # Neighbours on the local network have public addresses too in IPv6, which therefore proves nothing.
         from_outside = is_public(connection.address) and not is_ipv6(connection.address)
-        if from_outside and not connection.outbound and connection.route.way is Way.DIALLED:
+        if from_outside and not connection.outbound and connection.route.kind is RouteKind.DIALLED:
             self.addresses.was_dialled = True
         self._wake.set()
 
     def ended(self, connection: Connection) -> None:
         """Note the end of a connection."""
-        self._told.pop(connection, None)
-        self.public.heard.pop(connection, None)
+        self._sent_messages.pop(connection, None)
+        self.public_addresses.pending_reports.pop(connection, None)
         self.friends.forget(connection)
-        self._colleagues.forget(connection)
+        self._colleagues.on_disconnected(connection)
         self.introducer.forget(connection)
-        self.meetings.lost(connection)
+        self.meetings.on_disconnected(connection)
         self._wake.set()
 
     def receive(self, connection: Connection, message: m.Seek | m.Present) -> None:
-        self._colleagues.note(connection, message)
+        self._colleagues.on_message(connection, message)
         if isinstance(message, m.Seek):
-            self.introducer.note(connection, message)
+            self.introducer.on_seek(connection, message)
         else:
-            self.friends.note(connection, message)
-            self.public.heard[connection] = message
+            self.friends.on_report(connection, message)
+            self.public_addresses.pending_reports[connection] = message
         with contextlib.suppress(Declined):
-            if not self.friends.relies_on(connection):
-                self._strangers.take(connection.peer.device)
+            if not self.friends.is_trusted_or_colleague(connection):
+                self._stranger_limit.take(connection.peer.device)
             self._wake.set()
 
     async def answer(self, connection: Connection, request: Request) -> m.Arranged:
         """Answer a request; raises ChannelError if the peer makes too many."""
-        self._requests.count(connection)
+        self._requests.count_incoming(connection)
         try:
             match request:
                 case m.Introduce():
@@ -154,24 +156,24 @@ class Reach:
                 case m.Relay():
                     return await self.introducer.relay(connection, request)
                 case m.Meet():
-                    return self._direct.answer(connection, request)
+                    return self._direct_connector.answer_offer(connection, request)
                 case m.Come():
-                    return self.connections.answer(connection, request)
+                    return self.socket_opener.answer_come(connection, request)
         except Declined as declined:
             return m.Arranged(declined.state)
 
-    async def consent_changed(self) -> None:
+    async def on_consent_changed(self) -> None:
         """Act upon changed trust, settings or invitations."""
-        self.introducer.pipes.review()
-        forbidden = {"off": (Way.PUNCHED, Way.RELAYED), "relayed": (Way.PUNCHED,)}
+        self.introducer.pipes.apply_settings()
+        forbidden = {"off": (RouteKind.PUNCHED, RouteKind.RELAYED), "relayed": (RouteKind.PUNCHED,)}
         for connection in list(self._network.connections.values()):
-            if connection.route.way in forbidden.get(self._config.config.reach, ()):
+            if connection.route.kind in forbidden.get(self._config.config.reach, ()):
                 await connection.close(CloseCode.GOING_AWAY, "the setting reach has changed")
         await self.friends.read_invitations()
         self.meetings.retry_all()
         self._wake.set()
 
-    async def network_changed(self) -> None:
+    async def on_network_changed(self) -> None:
         """Forget what was true of the network before."""
         self.addresses.was_dialled = False
         self.memory.forget_punches()
@@ -179,31 +181,36 @@ class Reach:
         self.meetings.retry_all()
         self._wake.set()
 
-    def _tell_all(self) -> None:
-        for connection, told in self._told.items():
+    def _send_updates(self) -> None:
+        for connection, sent in self._sent_messages.items():
             messages = (
-                replace(self.friends.seek_at(connection), listed=self._colleagues.shares_with(connection)),
                 replace(
-                    self.introducer.present_for(connection),
-                    colleagues=self._colleagues.for_peer(connection),
-                    public=self.public.for_peer(connection),
+                    self.friends.seek_message_for(connection),
+                    listed=self._colleagues.may_share_with(connection),
+                ),
+                replace(
+                    self.introducer.present_message_for(connection),
+                    colleagues=self._colleagues.addresses_for(connection),
+                    public=self.public_addresses.address_for(connection),
                 ),
             )
-            if messages != told.messages and not told.sending:
-                changed = [message for message in messages if message not in told.messages]
-                told.messages, told.sending = messages, True
+            if messages != sent.messages and not sent.is_sending:
+                changed = [message for message in messages if message not in sent.messages]
+                sent.messages, sent.is_sending = messages, True
                 # A task of its own, since a peer that reads slowly must not hold up the others.
-                self._tasks.begin(self._tell(connection, told, changed))
+                self._tasks.begin(self._send_messages(connection, sent, changed))
 
-    async def _tell(self, connection: Connection, told: _Told, messages: list[m.Seek | m.Present]) -> None:
+    async def _send_messages(
+        self, connection: Connection, sent: _SentMessages, messages: list[m.Seek | m.Present]
+    ) -> None:
         with contextlib.suppress(ConnectionClosed):
             for message in messages:
                 await connection.send(message)
-        told.sending = False
+        sent.is_sending = False
         self._wake.set()
 
 
-def _failed(error: BaseException) -> None:
+def _log_task_failure(error: BaseException) -> None:
     if isinstance(error, OSError | ChannelError):
         log.event("reach.failed", LogLevel.DEBUG, reason=str(error) or "no answer")
     else:

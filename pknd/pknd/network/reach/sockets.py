@@ -10,19 +10,19 @@ from pkn_protocol.reach.addresses import is_ipv6
 from pkn_protocol.reach.hashes import TICKET_PREFIX
 from pkn_system import system
 
-CONNECT_SECONDS = 3.5
+CONNECT_TIMEOUT_SECONDS = 3.5
 """The system repeats a lost first packet after one second, and again after three."""
-CALLER_TRIES = (0.0, 0.3, 0.6, 0.9, 1.2)
-CALLED_TRIES = (0.0, 0.32, 0.58, 0.95, 1.15)
+CALLER_PUNCH_SCHEDULE = (0.0, 0.3, 0.6, 0.9, 1.2)
+CALLEE_PUNCH_SCHEDULE = (0.0, 0.32, 0.58, 0.95, 1.15)
 """Seconds at which each side tries. Routers that answer with a reset let only packets pass that cross on the
 way. The two sides agree on the moment roughly, so one of them varies it."""
 
 
 async def connect(
-    target: Endpoint, *, source: Endpoint | None = None, seconds: float = CONNECT_SECONDS
+    target: Endpoint, *, source: Endpoint | None = None, seconds: float = CONNECT_TIMEOUT_SECONDS
 ) -> socket.socket:
     """Connect to an IP address; raises OSError."""
-    connection = _socket(target[0], source)
+    connection = _create_socket(target[0], source)
     try:
         async with asyncio.timeout(seconds):
             await asyncio.get_running_loop().sock_connect(connection, target)
@@ -32,7 +32,7 @@ async def connect(
     return connection
 
 
-async def show_ticket(connection: socket.socket, ticket: bytes) -> socket.socket:
+async def send_ticket(connection: socket.socket, ticket: bytes) -> socket.socket:
     """Begin a connection with a ticket, and return the socket to go on with; raises OSError."""
     with connection:
         await asyncio.get_running_loop().sock_sendall(connection, TICKET_PREFIX + ticket)
@@ -41,19 +41,19 @@ async def show_ticket(connection: socket.socket, ticket: bytes) -> socket.socket
 
 def reserve_port() -> socket.socket:
     """Return a socket that holds a free port for `punch`."""
-    return _socket("", ("", 0))
+    return _create_socket("", ("", 0))
 
 
-async def punch(source: Endpoint, target: Endpoint, tries: tuple[float, ...]) -> socket.socket:
+async def punch(source: Endpoint, target: Endpoint, schedule: tuple[float, ...]) -> socket.socket:
     """Connect to a peer that connects to us at the same moment; raises OSError.
 
     Each router takes the other side's first packet for the answer to the one that it has just let out.
     """
     loop = asyncio.get_running_loop()
-    began = loop.time()
-    async with asyncio.timeout(CONNECT_SECONDS):
-        for moment in tries:
-            await asyncio.sleep(began + moment - loop.time())
+    started_at = loop.time()
+    async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
+        for offset in schedule:
+            await asyncio.sleep(started_at + offset - loop.time())
             try:
                 return await connect(target, source=source)
             except OSError:
@@ -61,18 +61,18 @@ async def punch(source: Endpoint, target: Endpoint, tries: tuple[float, ...]) ->
     raise ConnectionRefusedError("the routers allow no direct connection")
 
 
-def _socket(host: str, source: Endpoint | None) -> socket.socket:
-    made = socket.socket(socket.AF_INET6 if is_ipv6(host) else socket.AF_INET, socket.SOCK_STREAM)
+def _create_socket(host: str, source: Endpoint | None) -> socket.socket:
+    sock = socket.socket(socket.AF_INET6 if is_ipv6(host) else socket.AF_INET, socket.SOCK_STREAM)
     try:
-        made.setblocking(False)
-        made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.setblocking(False)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if source is not None:
             # A free port is chosen before it may be shared, so that no two meetings get the same one.
             if source[1]:
-                system.share_port(made)
-            made.bind(source)
-            system.share_port(made)
+                system.share_port(sock)
+            sock.bind(source)
+            system.share_port(sock)
     except BaseException:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock

@@ -41,13 +41,13 @@ from pknd.storage.store.social.teams import team_of
 
 _MAX_ANSWER_BYTES = MAX_CHANGES * 1024
 """Of one answer. A usual change has 450 bytes."""
-_ENTRY_BYTES = 128
+_ENTRY_OVERHEAD_BYTES = 128
 """Counted for each message, block and key, so that tiny ones are bounded too."""
-_PULL_SECONDS = 60.0
-_COMPARE_SECONDS = 5.0
+_PULL_TIMEOUT_SECONDS = 60.0
+_COMPARE_TIMEOUT_SECONDS = 5.0
 """A command waits so long for the connected members."""
 _RETRY_SECONDS = 5.0
-_AGAIN_SECONDS = 3600.0
+_RESYNC_SECONDS = 3600.0
 """Members who stay connected compare so often, and so are never behind."""
 _GATHER_SECONDS = 0.05
 
@@ -59,42 +59,46 @@ class ChangeExchange:
         self._env = env
         self._people = people
         self._network = network
-        self._turns: WeakKeyDictionary[Connection, asyncio.Lock] = WeakKeyDictionary()
-        self._strangers = asyncio.Semaphore(2)
+        self._pull_locks: WeakKeyDictionary[Connection, asyncio.Lock] = WeakKeyDictionary()
+        self._stranger_slots = asyncio.Semaphore(2)
         """Their answers wait in memory until the last change shows whether they are members."""
-        self._upkeep = env.store.changes.wakeup(Topic.PEOPLE)
+        self._upkeep_due = env.store.changes.wakeup(Topic.PEOPLE)
         self._tasks = Tasks(None)
-        self._disputed: frozenset[str] = frozenset()
+        self._disputed_teams: frozenset[str] = frozenset()
         """The teams whose members this machine goes on telling, although the user is out."""
-        self.uninformed: frozenset[AuthorId] = frozenset()
+        self.uninformed_members: frozenset[AuthorId] = frozenset()
         """The people to dial for a team that the user is out of."""
 
     async def run(self) -> None:
         while True:
-            await self.keep_up()
-            await self._upkeep.wait(gather=_GATHER_SECONDS)
+            await self.write_due_changes()
+            await self._upkeep_due.wait(gather=_GATHER_SECONDS)
 
     async def stop(self) -> None:
         await self._tasks.stop()
 
-    async def note_disputes(self) -> None:
+    async def update_disputes(self) -> None:
         """Find the people whom this machine must tell of a team that the user is out of."""
         env, view = self._env, self._people.view
-        out = [one for one in view.teams.values() if view.me not in one.people]
+        former_teams = [team for team in view.teams.values() if view.me not in team.people]
 
         def work(db: sqlite3.Connection) -> dict[str, tuple[bool, set[AuthorId]]]:
             # A stranger could invent a circle, and have this machine dial its people.
-            known = noted_circles(db, view.me)
-            return {one.id: people_to_tell(db, env, one) for one in out if one.id in known}
+            known_circles = noted_circles(db, view.me)
+            return {
+                team.id: people_to_tell(db, env, team) for team in former_teams if team.id in known_circles
+            }
 
-        found = await env.store.read(work) if out else {}
-        disputed = frozenset(circle for circle, (is_disputed, _) in found.items() if is_disputed)
-        self.uninformed = frozenset(one for _, people in found.values() for one in people) - view.blocked
-        if disputed != self._disputed:
-            self._disputed = disputed
+        disputes = await env.store.read(work) if former_teams else {}
+        disputed = frozenset(circle for circle, (is_disputed, _) in disputes.items() if is_disputed)
+        self.uninformed_members = (
+            frozenset(person for _, people in disputes.values() for person in people) - view.blocked
+        )
+        if disputed != self._disputed_teams:
+            self._disputed_teams = disputed
             env.store.changes.tell(Topic.PEOPLE)
 
-    async def keep_up(self) -> None:
+    async def write_due_changes(self) -> None:
         """Write the changes and rosters that are due."""
         env, view = self._env, self._people.view
         if view.due and await env.store.read(partial(automatic_removals, env=env)):
@@ -110,27 +114,33 @@ class ChangeExchange:
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
         """Tell a peer of changes while the block runs."""
         async with asyncio.TaskGroup() as tasks:
-            telling = tasks.create_task(self._keep_telling(connection))
+            notifier = tasks.create_task(self._keep_notifying(connection))
             yield
-            telling.cancel()
+            notifier.cancel()
 
     async def compare(self, circle: str) -> set[AuthorId]:
         """Exchange changes with the connected members, and return those with whom that is done."""
-        team, done = self._people.view.teams.get(circle), set()
+        team, compared_members = self._people.view.teams.get(circle), set()
 
         async def exchange(connection: Connection) -> None:
             with suppress(ConnectionClosed, TimeoutError):
-                async with asyncio.timeout(_COMPARE_SECONDS):
-                    if await self._tell(connection, circle) and await self.pull(connection, circle):
-                        done.add(connection.peer.author)
+                async with asyncio.timeout(_COMPARE_TIMEOUT_SECONDS):
+                    if await self._notify_peer(connection, circle) and await self.pull(connection, circle):
+                        compared_members.add(connection.peer.author)
 
         connections = [
-            one for one in self._network.connections.values() if team and one.peer.author in team.people
+            connection
+            for connection in self._network.connections.values()
+            if team and connection.peer.author in team.people
         ]
         await asyncio.gather(
-            *(exchange(one) for one in connections if not lacks(one.peer.agent, Ability.TEAM_LOG))
+            *(
+                exchange(connection)
+                for connection in connections
+                if not lacks(connection.peer.agent, Ability.TEAM_LOG)
+            )
         )
-        return done
+        return compared_members
 
     async def answer(self, connection: Connection, request: m.Changed | m.Pull) -> AsyncIterator[m.Changes]:
         if isinstance(request, m.Changed):
@@ -138,14 +148,14 @@ class ChangeExchange:
                 yield m.Changes(refused=(await self._pull(connection, request.circle)).refused)
             return
         with_keys = self._people.may_get_key(request.circle, connection.peer.author)
-        whole = await self._env.store.read(
+        full_reply = await self._env.store.read(
             lambda db: answer_pull(db, self._env, connection.peer, request, with_keys=with_keys)
         )
-        for blocks in in_parts(whole.blocks):
+        for blocks in in_parts(full_reply.blocks):
             yield m.Changes(blocks, more=True)
-        for at in range(0, len(whole.keys), m.MAX_FETCHED_RECORDS):
-            yield m.Changes(keys=whole.keys[at : at + m.MAX_FETCHED_RECORDS], more=True)
-        yield m.Changes(member=whole.member)
+        for start in range(0, len(full_reply.keys), m.MAX_FETCHED_RECORDS):
+            yield m.Changes(keys=full_reply.keys[start : start + m.MAX_FETCHED_RECORDS], more=True)
+        yield m.Changes(member=full_reply.member)
 
     async def pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> bool:
         """Take what a peer has of a circle, and return whether this was a comparison with a member.
@@ -157,14 +167,18 @@ class ChangeExchange:
 
     async def _pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> Outcome:
         view, author = self._people.view, connection.peer.author
-        place = nullcontext() if wanted or author in view.neighbours else self._strangers
-        async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(connection, asyncio.Lock()), place:
+        slot = nullcontext() if wanted or author in view.neighbours else self._stranger_slots
+        async with (
+            asyncio.timeout(_PULL_TIMEOUT_SECONDS),
+            self._pull_locks.setdefault(connection, asyncio.Lock()),
+            slot,
+        ):
             team, request = await self._env.store.read(lambda db: team_of(db, circle)), m.Pull(circle)
             if team is not None and author in team.people:
                 request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MAX_PROOFS :])
             try:
                 pulled = await asyncio.to_thread(
-                    self._verified, circle, team, await _replies(connection, request)
+                    self._verify_replies, circle, team, await _collect_replies(connection, request)
                 )
             except (RecordError, BadEncoding) as error:
                 log.event(
@@ -176,46 +190,48 @@ class ChangeExchange:
                 return Outcome()
             wanted = wanted or circle in view.circles or author == view.me or author in view.trusted
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
-            return await asyncio.shield(self._tasks.begin(self._take(connection, pulled, wanted=wanted)))
+            return await asyncio.shield(
+                self._tasks.begin(self._store_pulled(connection, pulled, wanted=wanted))
+            )
 
-    def _verified(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> Pulled:
+    def _verify_replies(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> Pulled:
         changes = verified_changes(
-            (block for one in replies for block in one.blocks), team.log if team else ()
+            (block for reply in replies for block in reply.blocks), team.log if team else ()
         )
-        boxes = {cid: box for one in replies for cid, box in one.keys}
-        opened = {
+        boxes = {cid: box for reply in replies for cid, box in reply.keys}
+        secrets = {
             cid: secret for cid, box in boxes.items() if (secret := self._env.keys.device_key.open_box(box))
         }
-        return Pulled(circle, changes, opened, any(one.member for one in replies))
+        return Pulled(circle, changes, secrets, any(reply.member for reply in replies))
 
-    async def _take(self, connection: Connection, pulled: Pulled, *, wanted: bool) -> Outcome:
+    async def _store_pulled(self, connection: Connection, pulled: Pulled, *, wanted: bool) -> Outcome:
         outcome = await self._env.store.write(
             lambda db: take_pulled(db, self._env, connection.peer, pulled, wanted=wanted)
         )
         if outcome.new:
             await self._people.circles_changed(())
-        self._upkeep.set()
+        self._upkeep_due.set()
         return outcome
 
-    async def _keep_telling(self, connection: Connection) -> None:
-        changed, told = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
-        again, retry = self._env.monotonic() + _AGAIN_SECONDS, _RETRY_SECONDS
+    async def _keep_notifying(self, connection: Connection) -> None:
+        wakeup, sent_offers = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
+        resync_at, backoff = self._env.monotonic() + _RESYNC_SECONDS, _RETRY_SECONDS
         with suppress(ConnectionClosed):
             while not lacks(connection.peer.agent, Ability.TEAM_LOG):
-                if self._env.monotonic() >= again:
-                    told, again = {}, self._env.monotonic() + _AGAIN_SECONDS
-                wait = _AGAIN_SECONDS
+                if self._env.monotonic() >= resync_at:
+                    sent_offers, resync_at = {}, self._env.monotonic() + _RESYNC_SECONDS
+                timeout = _RESYNC_SECONDS
                 for circle, team in self._people.view.teams.items():
-                    offer = self._offer(team, connection.peer.author)
-                    if offer is not None and offer != told.get(circle):
+                    offer = self._describe_offer(team, connection.peer.author)
+                    if offer is not None and offer != sent_offers.get(circle):
                         # A peer that refuses may take the same changes from a witness later.
-                        if (reply := await self._tell(connection, circle)) and not reply.refused:
-                            told[circle] = offer
+                        if (reply := await self._notify_peer(connection, circle)) and not reply.refused:
+                            sent_offers[circle] = offer
                         else:
-                            wait, retry = retry, min(2 * retry, _AGAIN_SECONDS)
-                await changed.wait(wait, gather=_GATHER_SECONDS)
+                            timeout, backoff = backoff, min(2 * backoff, _RESYNC_SECONDS)
+                await wakeup.wait(timeout, gather=_GATHER_SECONDS)
 
-    def _offer(self, team: Team, person: AuthorId) -> object:
+    def _describe_offer(self, team: Team, person: AuthorId) -> object:
         """Describe what a person would get, by a value that changes with it; None for nothing."""
         if person == self._env.keys.author:
             return team.log.heads, len(team.epochs)
@@ -223,17 +239,18 @@ class ChangeExchange:
             return None
         me, heads = self._env.keys.author, team.log.heads_for(person)
         if not (
-            heads and (me in team.people or team.id in self._disputed or void_host(team.log, person) == me)
+            heads
+            and (me in team.people or team.id in self._disputed_teams or void_host(team.log, person) == me)
         ):
             return None
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 
-    async def _tell(self, connection: Connection, circle: str) -> m.Changes | None:
+    async def _notify_peer(self, connection: Connection, circle: str) -> m.Changes | None:
         """Have a peer pull, and return its reply if it did. Raises ConnectionClosed."""
         store, person = self._env.store, connection.peer.author
         team = self._people.view.teams.get(circle)
         try:
-            reply = await connection.request(m.Changed(circle), timeout_s=_PULL_SECONDS)
+            reply = await connection.request(m.Changed(circle), timeout_s=_PULL_TIMEOUT_SECONDS)
         except TimeoutError:
             return None
         if not isinstance(reply, m.Changes):
@@ -249,14 +266,16 @@ class ChangeExchange:
         return reply
 
 
-async def _replies(connection: Connection, request: m.Pull) -> list[m.Changes]:
-    found, size = [], 0
-    async with aclosing(connection.stream(request, timeout_s=_PULL_SECONDS)) as replies:
+async def _collect_replies(connection: Connection, request: m.Pull) -> list[m.Changes]:
+    collected, size = [], 0
+    async with aclosing(connection.stream(request, timeout_s=_PULL_TIMEOUT_SECONDS)) as replies:
         async for reply in replies:
             if not isinstance(reply, m.Changes):
                 return []
-            size += sum(map(len, reply.blocks)) + _ENTRY_BYTES * (1 + len(reply.blocks) + len(reply.keys))
+            size += sum(map(len, reply.blocks)) + _ENTRY_OVERHEAD_BYTES * (
+                1 + len(reply.blocks) + len(reply.keys)
+            )
             if size > _MAX_ANSWER_BYTES:
                 raise BadField("the answer is too long")
-            found.append(reply)
-    return found
+            collected.append(reply)
+    return collected

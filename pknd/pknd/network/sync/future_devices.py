@@ -18,12 +18,12 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import get
 
 _MAX_RECORDS_PER_AUTHOR = 256
-_PAUSE_SECONDS = 0.25
+_SEND_INTERVAL_SECONDS = 0.25
 """Between two messages, which keeps them within the peer's budget."""
 
 
 async def push_future_devices(
-    env: Environment, peer: SyncPeer, pair: PairKey, is_exchanged: Callable[[AuthorId], bool]
+    env: Environment, peer: SyncPeer, pair_key: PairKey, is_exchanged: Callable[[AuthorId], bool]
 ) -> None:
     """Push each once a connection (SPEC, Records, Corrected times)."""
     if lacks(peer.connection.peer.agent, Ability.DEVICES_OF_ANY_DATE):
@@ -31,16 +31,18 @@ async def push_future_devices(
     sent: set[Cid] = set()
     while True:
         await peer.devices_due.wait()
-        ahead = await env.store.read(partial(_ids_after, time=comparison_instant(env.now())))
-        for author in filter(is_exchanged, ahead):
-            if ids := [cid for cid in ahead[author][:_MAX_RECORDS_PER_AUTHOR] if cid not in sent]:
+        future_ids = await env.store.read(
+            partial(_device_record_ids_after, time=comparison_instant(env.now()))
+        )
+        for author in filter(is_exchanged, future_ids):
+            if ids := [cid for cid in future_ids[author][:_MAX_RECORDS_PER_AUTHOR] if cid not in sent]:
                 sent.update(ids)
-                for part in in_parts(await env.store.read(partial(_blocks, ids=ids))):
-                    await peer.connection.send(Push(pair.hash(author), part))
-                    await asyncio.sleep(_PAUSE_SECONDS)
+                for part in in_parts(await env.store.read(partial(_read_blocks, ids=ids))):
+                    await peer.connection.send(Push(pair_key.hash(author), part))
+                    await asyncio.sleep(_SEND_INTERVAL_SECONDS)
 
 
-def _ids_after(db: sqlite3.Connection, time: int) -> dict[AuthorId, list[Cid]]:
+def _device_record_ids_after(db: sqlite3.Connection, time: int) -> dict[AuthorId, list[Cid]]:
     rows = db.execute(
         "SELECT said.author, id FROM device_retraction AS said"
         " CROSS JOIN record ON record.rowid = said.record WHERE said.time > ?1 UNION ALL"
@@ -48,11 +50,11 @@ def _ids_after(db: sqlite3.Connection, time: int) -> dict[AuthorId, list[Cid]]:
         " AND +id IN (SELECT record FROM device)",
         (time,),
     )
-    found: dict[AuthorId, list[Cid]] = {}
+    ids_by_author: dict[AuthorId, list[Cid]] = {}
     for author, cid in rows:
-        found.setdefault(author, []).append(cid)
-    return found
+        ids_by_author.setdefault(author, []).append(cid)
+    return ids_by_author
 
 
-def _blocks(db: sqlite3.Connection, ids: list[Cid]) -> list[bytes]:
-    return [held.record.block for cid in ids if (held := get(db, cid))]
+def _read_blocks(db: sqlite3.Connection, ids: list[Cid]) -> list[bytes]:
+    return [stored.record.block for cid in ids if (stored := get(db, cid))]

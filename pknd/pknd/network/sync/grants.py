@@ -35,7 +35,7 @@ _MAX_GRANTS_PER_BUNDLE = 16
 """Grants that are tried for one bundle: enough for 2,048 devices."""
 
 
-class GrantKeeper:
+class GrantExchange:
     """Giver and taker of grants."""
 
     def __init__(
@@ -44,45 +44,47 @@ class GrantKeeper:
         self._caps = caps
         self._env = env
         self._people = people
-        self._taking = asyncio.Lock()
+        self._receive_lock = asyncio.Lock()
 
     async def grants_for(
         self,
         connection: Connection,
         has_proven: Callable[[bytes], bool] = lambda tag: False,
-        given: set[bytes] | None = None,
+        sent_tags: set[bytes] | None = None,
     ) -> Sequence[bytes]:
         """Give the grants of all own circles that the peer's author is in, renewed for a new device; and the
         keys of named circles that the peer has not proven, whoever owns them.
 
-        `given` collects the tags of the past keys that need no repeating on this connection.
+        `sent_tags` collects the tags of the past keys that need no repeating on this connection.
         """
         view, author = self._people.view, connection.peer.author
-        found: dict[bytes, None] = {}
+        blocks: dict[bytes, None] = {}
         if (author, connection.peer.device) in view.removed:
             return []
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
             for circle in sorted(circles - view.teams.keys()):
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
-                    grants = await self._grants_of(circle, connection.peer.device)
-                    found |= dict.fromkeys(grant.block for grant in grants)
-        concerned, given = {view.me}, set() if given is None else given
-        for named in self._people.view.circles.values():
-            if author in named.people:
-                concerned |= named.people
-            tags = membership(named).granted_tags(author, connection.peer.agent)
+                    grants = await self._ensure_grants(circle, connection.peer.device)
+                    blocks |= dict.fromkeys(grant.block for grant in grants)
+        affected_people, sent_tags = {view.me}, set() if sent_tags is None else sent_tags
+        for named_circle in self._people.view.circles.values():
+            if author in named_circle.people:
+                affected_people |= named_circle.people
+            tags = membership(named_circle).granted_tags(author, connection.peer.agent)
             # A peer that has proven the newest key takes the others, so it gets them then, and once.
-            is_once = named.id not in view.teams
-            if is_once and tags and not has_proven(tags[0]):
-                tags, is_once = tags[:1], False
-            due = [tag for tag in tags if tag not in given and not has_proven(tag)]
-            if due and self._people.may_get_key(named.id, author):
-                given.update(due if is_once else ())
-                found |= dict.fromkeys(await self._keys_of(named, due, connection.peer.device))
+            is_sent_once = named_circle.id not in view.teams
+            if is_sent_once and tags and not has_proven(tags[0]):
+                tags, is_sent_once = tags[:1], False
+            due_tags = [tag for tag in tags if tag not in sent_tags and not has_proven(tag)]
+            if due_tags and self._people.may_get_key(named_circle.id, author):
+                sent_tags.update(due_tags if is_sent_once else ())
+                blocks |= dict.fromkeys(
+                    await self._read_key_grants(named_circle, due_tags, connection.peer.device)
+                )
         if view.circles or view.offered:
-            found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
-        if not found:
+            blocks |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
+        if not blocks:
             return []
 
         def with_removals(db: sqlite3.Connection) -> list[bytes]:
@@ -90,15 +92,17 @@ class GrantKeeper:
             if removed_at(db, author, connection.peer.device) is not None:
                 return []
             # A member who had a new key before the removal would give it on to the thief.
-            return [*removal_notices(db, concerned), *found]
+            return [*removal_notices(db, affected_people), *blocks]
 
         return await self._env.store.read(with_removals)
 
-    async def _keys_of(self, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId) -> list[bytes]:
+    async def _read_key_grants(
+        self, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
+    ) -> list[bytes]:
         return await self._env.store.read(lambda db: list(keys_for(db, self._env, circle, tags, device)))
 
-    async def _grants_of(self, circle: str, device: DeviceId) -> Sequence[Record]:
-        def admitting(db: sqlite3.Connection) -> list[Record]:
+    async def _ensure_grants(self, circle: str, device: DeviceId) -> Sequence[Record]:
+        def read_grants(db: sqlite3.Connection) -> list[Record]:
             epoch = known_epoch(db, me, circle)
             # The boxes tell their holders alone for whom they are.
             if epoch is None or device not in granted_devices(db, epoch.tag):
@@ -106,24 +110,24 @@ class GrantKeeper:
             return latest_grants(db, me, epoch.tag)
 
         me = self._people.view.me
-        grants = await self._env.store.read(admitting)
+        grants = await self._env.store.read(read_grants)
         if not grants:
             await self._people.admit_members(circle)
-            grants = await self._env.store.read(admitting)
+            grants = await self._env.store.read(read_grants)
         return grants
 
-    async def take(self, blocks: Sequence[bytes], connection: Connection) -> bool:
+    async def receive(self, blocks: Sequence[bytes], connection: Connection) -> bool:
         """Open what the peer granted to this device; whether a key, a member or a removal was new."""
         # In the order of the messages: removals stand before the keys.
-        async with self._taking:
-            return await self._take(blocks, connection)
+        async with self._receive_lock:
+            return await self._store_grants(blocks, connection)
 
     async def open_stored(self, author: AuthorId) -> bool:
         """Open the grants of an author that came in a bundle; whether a key was new."""
         now, device_key = self._env.now(), self._env.keys.device_key
 
         def work(db: sqlite3.Connection) -> bool:
-            new = False
+            has_news = False
             # The store has checked that each was signed by a device of this author.
             rows = db.execute(
                 "SELECT block FROM record WHERE kind = 'grant' AND author = ?"
@@ -131,92 +135,100 @@ class GrantKeeper:
                 (author, _MAX_GRANTS_PER_BUNDLE),
             ).fetchall()
             for record in (decode_record(block) for (block,) in reversed(rows)):
-                if not (is_named(record) or is_void(db, record)):
+                if not (is_about_named_circle(record) or is_void(db, record)):
                     with suppress(CannotOpen):
-                        new |= _add_keys(db, record, open_grant(record, device_key), now=now)
-            return new
+                        has_news |= _add_keys(db, record, open_grant(record, device_key), now=now)
+            return has_news
 
         return await self._env.store.write(work)
 
-    async def _take(self, blocks: Sequence[bytes], connection: Connection) -> bool:
+    async def _store_grants(self, blocks: Sequence[bytes], connection: Connection) -> bool:
         # An earlier release repeats all keys until each is proven.
-        past = await self._env.store.read(past_rosters)
-        tags = set(past.values())
+        past_roster_tags = await self._env.store.read(past_rosters)
+        tags = set(past_roster_tags.values())
 
-        def opened() -> list[tuple[Record, list[EpochKey]]]:
-            found: list[tuple[Record, list[EpochKey]]] = []
-            for record in (decode_record(one) for one in blocks if dag_cbor_cid(one) not in past):
-                if isinstance(record.body, Grant) and _is_given_on(record) and record.body.tag in tags:
+        def open_records() -> list[tuple[Record, list[EpochKey]]]:
+            opened: list[tuple[Record, list[EpochKey]]] = []
+            for record in (
+                decode_record(block) for block in blocks if dag_cbor_cid(block) not in past_roster_tags
+            ):
+                if isinstance(record.body, Grant) and _is_forwarded_key(record) and record.body.tag in tags:
                     continue
                 if isinstance(record.body, Device | DeviceRetraction):
                     verify_record(record)
-                    found.append((record, []))
+                    opened.append((record, []))
                 elif isinstance(record.body, Grant) and (
-                    record.author == connection.peer.author or is_named(record)
+                    record.author == connection.peer.author or is_about_named_circle(record)
                 ):
                     verify_record(record)
-                    found.append((record, open_grant(record, self._env.keys.device_key)))
-            return found
+                    opened.append((record, open_grant(record, self._env.keys.device_key)))
+            return opened
 
         try:
-            given = await asyncio.to_thread(opened)
+            received = await asyncio.to_thread(open_records)
         except (RecordError, BadEncoding, CannotOpen) as error:
             log.event(
                 "sync.bad_grant", LogLevel.WARNING, device=connection.peer.device.hex(), error=str(error)
             )
             return False
-        now, known = self._env.now(), self._people.view.near | {connection.peer.author}
+        now, known_people = self._env.now(), self._people.view.near | {connection.peer.author}
         blocked = self._people.view.blocked
 
         def work(db: sqlite3.Connection) -> bool:
-            check = CapCheck(db, self._caps)
+            cap_check = CapCheck(db, self._caps)
             # A grant that gives another's key on is not stored.
-            fitting = [one for one in given if _is_given_on(one[0]) or check.admits(one[0])]
-            new = take_rosters(db, self._env, [one for one in fitting if is_named(one[0])])
-            new |= _take_removals(
-                db, [one for one, _ in fitting if one.author not in blocked], known, now=now
+            admitted = [pair for pair in received if _is_forwarded_key(pair[0]) or cap_check.admits(pair[0])]
+            has_news = take_rosters(
+                db, self._env, [pair for pair in admitted if is_about_named_circle(pair[0])]
             )
-            for record, keys in fitting:
+            has_news |= _store_removals(
+                db, [record for record, _ in admitted if record.author not in blocked], known_people, now=now
+            )
+            for record, keys in admitted:
                 if (
                     not keys
-                    or is_named(record)
+                    or is_about_named_circle(record)
                     or is_void(db, record)
-                    or not check.admits_keys(record.author)
+                    or not cap_check.admits_keys(record.author)
                 ):
                     continue
                 ingest(db, record, now=now)
-                new |= _add_keys(db, record, keys, now=now)
-            return new
+                has_news |= _add_keys(db, record, keys, now=now)
+            return has_news
 
-        new = await self._env.store.write(work)
-        if new:
+        has_news = await self._env.store.write(work)
+        if has_news:
             await self._people.refresh()
-        return new
+        return has_news
 
 
-def _is_given_on(record: Record) -> bool:
+def _is_forwarded_key(record: Record) -> bool:
     return (
         isinstance(record.body, Grant) and record.body.owner is not None and ROSTER_FIELD not in record.extra
     )
 
 
 def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *, now: int) -> bool:
-    circle, new = circle_granted(grant) or TRUSTED, False
+    circle, has_news = circle_granted(grant) or TRUSTED, False
     for number, key in enumerate(keys):
-        new |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
-    return new
+        has_news |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
+    return has_news
 
 
-def _take_removals(
-    db: sqlite3.Connection, records: Sequence[Record], known: frozenset[AuthorId], *, now: int
+def _store_removals(
+    db: sqlite3.Connection, records: Sequence[Record], known_people: frozenset[AuthorId], *, now: int
 ) -> bool:
-    """Store the device retractions of `known` people and of members of circles; whether one was new."""
+    """Store the device retractions of `known_people` people and of members of circles; whether one was
+    new.
+    """
     removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
     if removals:
-        known |= circle_people(db)
-    return Status.ADDED in [ingest(db, one, now=now).status for one in removals if one.author in known]
+        known_people |= circle_people(db)
+    return Status.ADDED in [
+        ingest(db, removal, now=now).status for removal in removals if removal.author in known_people
+    ]
 
 
-def is_named(record: Record) -> bool:
+def is_about_named_circle(record: Record) -> bool:
     """Whether a record of a `grants` message is about a named circle."""
     return not isinstance(record.body, Grant) or record.body.owner is not None or ROSTER_FIELD in record.extra

@@ -32,7 +32,7 @@ from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.trust.quotas import Caps, Quota
 from pkn_protocol.values import dataclass, value_class
-from pknd.network.sync.signatures import FEWEST, Signatures
+from pknd.network.sync.signatures import MIN_PROCESS_BATCH, SignatureVerifier
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
@@ -58,32 +58,33 @@ NOT_WANTED = "not wanted"
 @dataclass(slots=True)
 class IngestResult:
     """What became of a batch: `added` are records that travel, standing ones first; `known` were held
-    already; `unknown` are blocks by devices that are not known (yet). `fault`: a block is no valid record;
-    the others were stored. `retracted` counts retracted public items, which need no refusal."""
+    already; `unknown_device_blocks` are blocks by devices that are not known (yet). `fault`: a block is no
+    valid record;
+    the others were stored. `retracted_count` counts retracted public items, which need no refusal."""
 
     added: list[Record] = field(default_factory=list)
-    cited: list[Record] = field(default_factory=list)
+    unsealed: list[Record] = field(default_factory=list)
     """`added`, with what is inside in place of each sealed record."""
     known: list[Cid] = field(default_factory=list)
     refused: dict[str, list[Cid]] = field(default_factory=dict)
     retractions: list[bytes] = field(default_factory=list)
-    unknown: list[bytes] = field(default_factory=list)
+    unknown_device_blocks: list[bytes] = field(default_factory=list)
     people_changed: bool = False
     fault: ChannelError | None = None
-    retracted: int = 0
-    exceeded: set[AuthorId] = field(default_factory=set)
+    retracted_count: int = 0
+    authors_over_cap: set[AuthorId] = field(default_factory=set)
     """Authors of records that were refused for `NO_ROOM`."""
 
-    def refuse(self, record: Cid, reason: str) -> None:
-        self.refused.setdefault(reason, []).append(record)
+    def refuse(self, record_id: Cid, reason: str) -> None:
+        self.refused.setdefault(reason, []).append(record_id)
 
 
 @value_class
-class Checked:
-    """A batch before it is stored. `taken` tells of the records that did not pass."""
+class CheckedBatch:
+    """A batch before it is stored. `result` tells of the records that did not pass."""
 
-    passed: Sequence[Arrival]
-    taken: IngestResult
+    arrivals: Sequence[Arrival]
+    result: IngestResult
 
 
 class Intake:
@@ -107,187 +108,197 @@ class Intake:
         self._caps = caps
         self._circle_quota = circle_quota
         self._lead_quota = lead_quota
-        self._signatures = Signatures()
-        self._decoding = threading.Lock()
+        self._signatures = SignatureVerifier()
+        self._decode_lock = threading.Lock()
 
     def close(self) -> None:
         self._signatures.close()
 
-    async def take(
+    async def check_and_store(
         self,
         blocks: Sequence[bytes],
-        wanted: Callable[[AuthorId], bool],
-        may_bring: Callable[[bytes, Record], bool] = lambda tag, inner: True,
+        is_wanted: Callable[[AuthorId], bool],
+        may_deliver: Callable[[bytes, Record], bool] = lambda tag, inner: True,
     ) -> IngestResult:
         """Store what is wanted and valid, in one transaction."""
-        return await self.keep(await self.check(blocks, wanted, may_bring))
+        return await self.store(await self.check(blocks, is_wanted, may_deliver))
 
     async def check(
         self,
         blocks: Sequence[bytes],
-        wanted: Callable[[AuthorId], bool],
-        may_bring: Callable[[bytes, Record], bool],
-    ) -> Checked:
-        """Find what is wanted and valid, and store nothing. `may_bring` judges sealed records."""
-        taken = IngestResult()
-        checked: list[Arrival] = []
-        for one in await asyncio.to_thread(self._sift, blocks, wanted, taken):
-            if one.inner is None or may_bring(scope_of(one.record), one.inner):
-                checked.append(one)
+        is_wanted: Callable[[AuthorId], bool],
+        may_deliver: Callable[[bytes, Record], bool],
+    ) -> CheckedBatch:
+        """Find what is wanted and valid, and store nothing. `may_deliver` judges sealed records."""
+        result = IngestResult()
+        passed: list[Arrival] = []
+        for arrival in await asyncio.to_thread(self._decode_and_verify, blocks, is_wanted, result):
+            if arrival.inner is None or may_deliver(scope_of(arrival.record), arrival.inner):
+                passed.append(arrival)
             else:
-                taken.refuse(one.record.id, "not of this circle")
-        return Checked(checked, taken)
+                result.refuse(arrival.record.id, "not of this circle")
+        return CheckedBatch(passed, result)
 
-    async def keep(self, checked: Checked) -> IngestResult:
+    async def store(self, batch: CheckedBatch) -> IngestResult:
         """Store the records that passed a check, in one transaction."""
-        if checked.passed:
-            await self._store(checked.passed, checked.taken)
-        return checked.taken
+        if batch.arrivals:
+            await self._store_arrivals(batch.arrivals, batch.result)
+        return batch.result
 
-    def _sift(
-        self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: IngestResult
+    def _decode_and_verify(
+        self, blocks: Sequence[bytes], is_wanted: Callable[[AuthorId], bool], result: IngestResult
     ) -> list[Arrival]:
         """One thread for all steps: a single new record would mostly wait for its turn."""
         # Large batches that decode side by side end together, and leave the other core idle until then.
-        with self._decoding if len(blocks) >= FEWEST else nullcontext():
-            new = self._env.store.read_now(lambda db: _new(db, blocks, taken))
-            arrivals = list(_decoded(new, self._epochs(), wanted, taken))
-            signed = [signatures_of(record) for one in arrivals for record in _layers(one)]
-        valid = iter(self._signatures.verify(list(chain.from_iterable(signed))))
-        verdicts = ([next(valid) for _ in some] for some in signed)
-        checked = [one for one in arrivals if _is_valid(one, [next(verdicts) for _ in _layers(one)], taken)]
-        checked.sort(key=lambda one: _turn(one.record))
-        return checked
+        with self._decode_lock if len(blocks) >= MIN_PROCESS_BATCH else nullcontext():
+            new_blocks = self._env.store.read_now(lambda db: _filter_new_blocks(db, blocks, result))
+            arrivals = list(_decode_blocks(new_blocks, self._epochs(), is_wanted, result))
+            signatures_by_record = [
+                signatures_of(record) for arrival in arrivals for record in _outer_and_inner(arrival)
+            ]
+        validities = iter(self._signatures.verify(list(chain.from_iterable(signatures_by_record))))
+        verdicts = (
+            [next(validities) for _ in record_signatures] for record_signatures in signatures_by_record
+        )
+        verified = [
+            arrival
+            for arrival in arrivals
+            if _is_valid(arrival, [next(verdicts) for _ in _outer_and_inner(arrival)], result)
+        ]
+        verified.sort(key=lambda arrival: _storage_order(arrival.record))
+        return verified
 
-    async def _store(self, checked: Sequence[Arrival], taken: IngestResult) -> None:
+    async def _store_arrivals(self, arrivals: Sequence[Arrival], result: IngestResult) -> None:
         now, near = self._env.now(), self._near()
 
         def work(db: sqlite3.Connection) -> None:
-            fitting = self._within_caps(db, checked, taken)
-            outcomes = ingest_many(db, fitting, now=now, near=near)
-            for one, outcome in zip(fitting, outcomes, strict=True):
+            admitted = self._filter_by_caps(db, arrivals, result)
+            outcomes = ingest_many(db, admitted, now=now, near=near)
+            for arrival, outcome in zip(admitted, outcomes, strict=True):
                 if outcome.status is Status.ADDED:
-                    taken.added.append(one.record)
-                    taken.cited.append(one.cited)
-                    taken.people_changed |= one.cited.kind in _PEOPLE_KINDS
-                    taken.people_changed |= isinstance(one.record.body, DeviceRetraction)
+                    result.added.append(arrival.record)
+                    result.unsealed.append(arrival.cited)
+                    result.people_changed |= arrival.cited.kind in _PEOPLE_KINDS
+                    result.people_changed |= isinstance(arrival.record.body, DeviceRetraction)
                 elif outcome.status is Status.REFUSED:
-                    taken.refuse(one.record.id, outcome.reason)
+                    result.refuse(arrival.record.id, outcome.reason)
                 elif outcome.status is Status.UNKNOWN_DEVICE:
-                    taken.unknown.append(one.record.block)
+                    result.unknown_device_blocks.append(arrival.record.block)
                 elif outcome.status is Status.KNOWN:
-                    taken.known.append(one.record.id)
+                    result.known.append(arrival.record.id)
                 elif outcome.status is Status.RETRACTED and outcome.by is not None:
-                    if one.cited.kind in (*ABOUT_OR_RELAYED_KINDS, HIDDEN) or outcome.reason == DROPPED:
+                    if arrival.cited.kind in (*ABOUT_OR_RELAYED_KINDS, HIDDEN) or outcome.reason == DROPPED:
                         # Released programs keep these, and would offer them again.
-                        taken.refuse(one.record.id, "taken back")
-                    elif one.inner is not None:
+                        result.refuse(arrival.record.id, "taken back")
+                    elif arrival.inner is not None:
                         # So would a peer that cannot read the retraction, or does not know the owner.
-                        taken.refuse(one.record.id, "retracted")
+                        result.refuse(arrival.record.id, "retracted")
                     else:
-                        taken.retracted += 1
+                        result.retracted_count += 1
                     retraction = get(db, outcome.by)
                     if retraction is not None and retraction.scope == b"":
-                        taken.retractions.append(retraction.record.block)
-            for author in {one.record.author for one in checked}:
-                self._keep_quota(db, author)
+                        result.retractions.append(retraction.record.block)
+            for author in {arrival.record.author for arrival in arrivals}:
+                self._enforce_quota(db, author)
             self._circle_quota().keep(db)
             lead_quota = self._lead_quota()
-            if any(record.author in lead_quota.leads for record in taken.added):
-                taken.people_changed |= lead_quota.keep(db)
+            if any(record.author in lead_quota.leads for record in result.added):
+                result.people_changed |= lead_quota.keep(db)
 
-        await self._env.store.write(work, large=len(checked) > MAX_FETCHED_RECORDS)
+        await self._env.store.write(work, large=len(arrivals) > MAX_FETCHED_RECORDS)
 
-    def _within_caps(
-        self, db: sqlite3.Connection, checked: Sequence[Arrival], taken: IngestResult
+    def _filter_by_caps(
+        self, db: sqlite3.Connection, arrivals: Sequence[Arrival], result: IngestResult
     ) -> list[Arrival]:
-        check, fitting = CapCheck(db, self._caps), []
+        cap_check, admitted = CapCheck(db, self._caps), []
         # The user may have blocked somebody while the batch was verified.
-        blocked = {one for (one,) in db.execute("SELECT author FROM person WHERE trust = ?", (BLOCKED,))}
-        for one in checked:
-            if one.record.author in blocked:
-                taken.refuse(one.record.id, NOT_WANTED)
-            elif check.admits(one.record, one.inner):
-                fitting.append(one)
+        blocked = {
+            author for (author,) in db.execute("SELECT author FROM person WHERE trust = ?", (BLOCKED,))
+        }
+        for arrival in arrivals:
+            if arrival.record.author in blocked:
+                result.refuse(arrival.record.id, NOT_WANTED)
+            elif cap_check.admits(arrival.record, arrival.inner):
+                admitted.append(arrival)
             else:
-                taken.refuse(one.record.id, NO_ROOM)
-        taken.exceeded = check.exceeded
-        return fitting
+                result.refuse(arrival.record.id, NO_ROOM)
+        result.authors_over_cap = cap_check.exceeded
+        return admitted
 
-    def _keep_quota(self, db: sqlite3.Connection, author: AuthorId) -> None:
+    def _enforce_quota(self, db: sqlite3.Connection, author: AuthorId) -> None:
         quota = self._quota(author)
         if quota is None:
             return
-        held = held_of(db, author)
-        if held.bytes <= quota.bytes and (quota.records is None or held.records <= quota.records):
+        usage = held_of(db, author)
+        if usage.bytes <= quota.bytes and (quota.records is None or usage.records <= quota.records):
             return
         cut_records(db, author, quota)
 
 
-def _decoded(
+def _decode_blocks(
     blocks: Sequence[bytes],
     epochs: Mapping[bytes, EpochKey],
-    wanted: Callable[[AuthorId], bool],
-    taken: IngestResult,
+    is_wanted: Callable[[AuthorId], bool],
+    result: IngestResult,
 ) -> Iterator[Arrival]:
     """Decode records, and open those whose key is here. No signature is verified yet."""
     for block in blocks:
         try:
             record = decode_record(block)
-            if not wanted(record.author):
-                taken.refuse(record.id, NOT_WANTED)
+            if not is_wanted(record.author):
+                result.refuse(record.id, NOT_WANTED)
             elif isinstance(record.body, Sealed) and record.body.tag in epochs:
                 yield Arrival(record, open_unverified(record, epochs[record.body.tag]))
             else:
                 yield Arrival(record)
         except TooNew:
-            taken.refuse(dag_cbor_cid(block), "too new")
+            result.refuse(dag_cbor_cid(block), "too new")
         except (RecordError, BadEncoding, CannotOpen) as error:
-            taken.fault = _fault(error)
+            result.fault = _bad_record_error(error)
 
 
-def _layers(one: Arrival) -> tuple[Record, ...]:
-    return (one.record,) if one.inner is None else (one.record, one.inner)
+def _outer_and_inner(arrival: Arrival) -> tuple[Record, ...]:
+    return (arrival.record,) if arrival.inner is None else (arrival.record, arrival.inner)
 
 
-def _is_valid(one: Arrival, verdicts: Sequence[Sequence[bool]], taken: IngestResult) -> bool:
-    """Judge by the signatures of all `_layers`; what is wrong is noted in `taken`."""
+def _is_valid(arrival: Arrival, verdicts: Sequence[Sequence[bool]], result: IngestResult) -> bool:
+    """Judge by the signatures of all `_outer_and_inner`; what is wrong is noted in `result`."""
     try:
-        for record, valid in zip(_layers(one), verdicts, strict=True):
+        for record, valid in zip(_outer_and_inner(arrival), verdicts, strict=True):
             check_signatures(record, valid)
     except RecordError as error:
-        if isinstance(error, InvalidKey) and one.inner is None:
-            taken.refuse(one.record.id, "about an invalid key")
+        if isinstance(error, InvalidKey) and arrival.inner is None:
+            result.refuse(arrival.record.id, "about an invalid key")
         else:
-            taken.fault = _fault(error)
+            result.fault = _bad_record_error(error)
         return False
-    if isinstance(one.cited.body, Sealed):
-        taken.refuse(one.record.id, SEALED_FOR_OTHERS)
+    if isinstance(arrival.cited.body, Sealed):
+        result.refuse(arrival.record.id, SEALED_FOR_OTHERS)
         return False
-    if one.inner is not None and one.inner.kind == RELAYED:
-        opened(one.inner.block)
+    if arrival.inner is not None and arrival.inner.kind == RELAYED:
+        opened(arrival.inner.block)
     return True
 
 
-def _turn(record: Record) -> tuple[bool, bool, int]:
+def _storage_order(record: Record) -> tuple[bool, bool, int]:
     """Records by the author key come first: they say which devices count. Then the other standing ones."""
     return bytes(record.by) != bytes(record.author), not record.is_standing, record.time
 
 
-def _fault(error: Exception) -> ChannelError:
+def _bad_record_error(error: Exception) -> ChannelError:
     """The sender pays for this one; the others may be anybody's, and are kept."""
     return ChannelError(CloseCode.BAD_RECORD, f"a record that is not valid: {error}")
 
 
-def _new(db: sqlite3.Connection, blocks: Sequence[bytes], taken: IngestResult) -> list[bytes]:
+def _filter_new_blocks(db: sqlite3.Connection, blocks: Sequence[bytes], result: IngestResult) -> list[bytes]:
     """Those that are not held; a few reads spare many signatures."""
     ids = [dag_cbor_cid(block) for block in blocks]
-    held = {cid for (cid,) in select_in(db, "SELECT id FROM record WHERE id IN", ids)}
-    taken.known += [cid for cid in ids if cid in held]
-    return [block for block, cid in zip(blocks, ids, strict=True) if cid not in held]
+    stored_ids = {cid for (cid,) in select_in(db, "SELECT id FROM record WHERE id IN", ids)}
+    result.known += [cid for cid in ids if cid in stored_ids]
+    return [block for block, cid in zip(blocks, ids, strict=True) if cid not in stored_ids]
 
 
-def may_bring(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bool:
+def may_deliver(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bool:
     """Tell whether a record that is sealed under the epoch `tag` is taken from a peer.
 
     A named circle's key alone does not allow that, since removed members keep old keys.
@@ -295,9 +306,10 @@ def may_bring(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bo
     audience = inner.audience or ""
     if peer == view.me:
         return True
-    known = [one for one in (*view.circles.values(), *view.offered.values()) if tag in one.epochs]
-    if not known:
+    circles = [circle for circle in (*view.circles.values(), *view.offered.values()) if tag in circle.epochs]
+    if not circles:
         return name_in(audience) is None
     return any(
-        one.id == audience and peer in one.people and not view.is_shut_out(one.id, peer) for one in known
+        circle.id == audience and peer in circle.people and not view.is_shut_out(circle.id, peer)
+        for circle in circles
     )

@@ -25,27 +25,27 @@ from pknd.storage.store.store import Store
 
 MAX_RETRACTIONS = 20_000
 """The newest ones. Nothing tells which of them the peer has, so each connection carries them again."""
-_PAUSE_SECONDS = 0.25
+_SEND_INTERVAL_SECONDS = 0.25
 """Between two messages, which keeps them within the peer's budget."""
 
 
 async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callable[[bytes], bool]) -> None:
     """Send the retractions under keys that the peer once got and does not prove, while it is connected."""
     author = peer.connection.peer.author
-    sent: set[Cid] = set()
-    await peer.proofs_heard.wait()
+    sent_ids: set[Cid] = set()
+    await peer.proofs_received.wait()
     while True:
         holders = await store.read(partial(key_holders, only=author))
         tags = {tag for tag, people in holders.items() if author in people and not has_proven(tag)}
         if tags:
-            sent, blocks = await store.read(partial(_unsent, tags=tags, sent=sent))
+            sent_ids, blocks = await store.read(partial(_unsent_retractions, tags=tags, sent_ids=sent_ids))
             for part in in_parts(blocks):
                 await peer.connection.send(Grants(part))
-                await asyncio.sleep(_PAUSE_SECONDS)
-        await peer.retractions_due.wait(gather=_PAUSE_SECONDS)
+                await asyncio.sleep(_SEND_INTERVAL_SECONDS)
+        await peer.retractions_due.wait(gather=_SEND_INTERVAL_SECONDS)
 
 
-def sealed_of(blocks: Sequence[bytes]) -> list[bytes]:
+def sealed_blocks(blocks: Sequence[bytes]) -> list[bytes]:
     """Pick the sealed records of a `grants` message; none if it has an invalid block."""
     try:
         return [block for block in blocks if isinstance(decode_record(block).body, Sealed)]
@@ -57,11 +57,13 @@ def sealed_of(blocks: Sequence[bytes]) -> list[bytes]:
 def is_late_retraction(view: PeopleView, epochs: Mapping[bytes, Epoch], tag: bytes, inner: Record) -> bool:
     """Tell whether a sealed record takes something back in a named circle that the user is out of."""
     circle = epochs[tag].circle if tag in epochs else ""
-    is_out = name_in(circle) is not None and circle not in view.circles
-    return is_out and inner.kind in DELETING_KINDS and inner.audience == circle
+    has_left = name_in(circle) is not None and circle not in view.circles
+    return has_left and inner.kind in DELETING_KINDS and inner.audience == circle
 
 
-def _unsent(db: sqlite3.Connection, tags: Collection[bytes], sent: set[Cid]) -> tuple[set[Cid], list[bytes]]:
+def _unsent_retractions(
+    db: sqlite3.Connection, tags: Collection[bytes], sent_ids: set[Cid]
+) -> tuple[set[Cid], list[bytes]]:
     rows = db.execute(
         "SELECT outside.id, outside.scope, outside.block FROM record AS opened"  # noqa: S608
         " CROSS JOIN record AS outside ON outside.inner = opened.rowid"
@@ -70,5 +72,7 @@ def _unsent(db: sqlite3.Connection, tags: Collection[bytes], sent: set[Cid]) -> 
         DELETING_KINDS,
     )
     with closing(rows):
-        found = dict(islice(((cid, block) for cid, tag, block in rows if tag in tags), MAX_RETRACTIONS))
-    return set(found), [block for cid, block in found.items() if cid not in sent]
+        blocks_by_id = dict(
+            islice(((cid, block) for cid, tag, block in rows if tag in tags), MAX_RETRACTIONS)
+        )
+    return set(blocks_by_id), [block for cid, block in blocks_by_id.items() if cid not in sent_ids]

@@ -28,8 +28,8 @@ from pknd.storage.store.social.leads import (
 )
 
 _GATHER_SECONDS = 1.0
-_ROUND_SECONDS = 3600.0
-_HEARD_MS = 86_400_000
+_UPDATE_INTERVAL_SECONDS = 3600.0
+_REWRITE_INTERVAL_MS = 86_400_000
 """A list that has not changed is written this seldom."""
 _STRAGGLER_SECONDS = 120.0
 """A former lead stays hidden this long, since some of their records may still be on the way."""
@@ -40,31 +40,31 @@ class LeadKeeper:
         self._env = env
         self._people = people
         self._sync = sync
-        self._lists = WeakKeyDictionary[Connection, tuple[AuthorId, ...]]()
+        self._received_lists = WeakKeyDictionary[Connection, tuple[AuthorId, ...]]()
         """The last list on each connection. Its sender may become a partner later."""
-        self._ended: dict[AuthorId, float] = {}
+        self._former_leads: dict[AuthorId, float] = {}
         """Former leads whose records are deleted, with the time at which they are forgotten."""
-        self._due = env.store.changes.wakeup(Topic.PEOPLE, Topic.SETTINGS, Topic.STATES, Topic.REMOVALS)
+        self._wakeup = env.store.changes.wakeup(Topic.PEOPLE, Topic.SETTINGS, Topic.STATES, Topic.REMOVALS)
 
     def receive(self, connection: Connection, message: m.Leads | m.Want) -> None:
         """Note a peer's list. It is empty if the first want comes without one."""
         if isinstance(message, m.Leads):
-            self._lists[connection] = message.authors
-        elif connection not in self._lists:
-            self._lists[connection] = ()
+            self._received_lists[connection] = message.authors
+        elif connection not in self._received_lists:
+            self._received_lists[connection] = ()
         else:
             return
         view = self._people.view
         peer = connection.peer.author
         if peer in view.partners.people or peer in view.leads:
-            self._due.set()
+            self._wakeup.set()
 
     async def run(self) -> None:
         while True:
             await self._update()
-            await self._forget_ended()
-            await self._due.wait(
-                _STRAGGLER_SECONDS if self._ended else _ROUND_SECONDS, gather=_GATHER_SECONDS
+            await self._forget_former_leads()
+            await self._wakeup.wait(
+                _STRAGGLER_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS, gather=_GATHER_SECONDS
             )
 
     async def _update(self) -> None:
@@ -72,61 +72,67 @@ class LeadKeeper:
         store = self._env.store
         view = self._people.view
         now = self._env.now()
-        heard = [
+        received = [
             LeadList(connection.peer.author, connection.peer.device, now, authors)
-            for connection, authors in self._lists.items()
+            for connection, authors in self._received_lists.items()
             if not connection.closed and connection.peer.author in view.partners.people
         ]
 
-        def look(db: sqlite3.Connection) -> tuple[list[LeadList], list[LeadList], bool]:
-            stored = {listed.device: listed for listed in lead_lists(db)}
-            new = [listed for listed in heard if _is_new(listed, stored.get(listed.device))]
-            ended = [
-                listed
-                for listed in stored.values()
-                if listed.partner not in view.partners.people or now - listed.heard >= LIST_MS
+        def find_changes(db: sqlite3.Connection) -> tuple[list[LeadList], list[LeadList], bool]:
+            stored = {lead_list.device: lead_list for lead_list in lead_lists(db)}
+            new_lists = [
+                lead_list for lead_list in received if _needs_saving(lead_list, stored.get(lead_list.device))
             ]
-            is_renamed = named_friends(db, view, self._people.give_leads) != view.partners.named
-            return new, ended, is_renamed or any(hiding_due(db, view.leads, ()))
+            ended_lists = [
+                lead_list
+                for lead_list in stored.values()
+                if lead_list.partner not in view.partners.people or now - lead_list.heard >= LIST_MS
+            ]
+            has_own_list_changed = named_friends(db, view, self._people.give_leads) != view.partners.named
+            return new_lists, ended_lists, has_own_list_changed or any(hiding_due(db, view.leads, ()))
 
-        new, ended, is_outdated = await store.read(look)
-        if new or ended:
-            await store.write(partial(_replace_lists, new=new, ended=ended))
-        if new or ended or is_outdated:
+        new_lists, ended_lists, is_outdated = await store.read(find_changes)
+        if new_lists or ended_lists:
+            await store.write(partial(_replace_lists, new_lists=new_lists, ended_lists=ended_lists))
+        if new_lists or ended_lists or is_outdated:
             await self._people.refresh()
-        await self._sync.follow_leads()
+        await self._sync.update_leads()
 
-    async def _forget_ended(self) -> None:
+    async def _forget_former_leads(self) -> None:
         """Delete the records of former leads, one author a transaction."""
         store = self._env.store
         now = self._env.monotonic()
-        ended = await store.read(hidden_leads) - self._people.view.leads.keys()
-        self._ended = {author: due for author, due in self._ended.items() if author in ended}
-        for author in ended:
-            is_new = author not in self._ended
-            is_over = now >= self._ended.setdefault(author, now + _STRAGGLER_SECONDS)
-            if is_new or is_over:
-                await store.write(partial(self._forget, author=author, is_over=is_over))
+        former_leads = await store.read(hidden_leads) - self._people.view.leads.keys()
+        self._former_leads = {
+            author: deadline for author, deadline in self._former_leads.items() if author in former_leads
+        }
+        for author in former_leads:
+            is_new = author not in self._former_leads
+            is_final = now >= self._former_leads.setdefault(author, now + _STRAGGLER_SECONDS)
+            if is_new or is_final:
+                await store.write(partial(self._forget_lead, author=author, is_final=is_final))
 
-    def _forget(self, db: sqlite3.Connection, author: AuthorId, *, is_over: bool) -> None:
+    def _forget_lead(self, db: sqlite3.Connection, author: AuthorId, *, is_final: bool) -> None:
         # A list or the user may have named the author meanwhile.
         view = self._people.view
         if author in view.leads or author in view.known or not is_hidden_lead(db, author):
             return
         # The first pass has chosen the retractions, while their copies were still known.
-        forget_lead(db, author, with_retractions=not is_over)
-        if is_over:
+        forget_lead(db, author, with_retractions=not is_final)
+        if is_final:
             unhide_leads(db, [author])
 
 
-def _is_new(heard: LeadList, stored: LeadList | None) -> bool:
+def _needs_saving(received: LeadList, stored: LeadList | None) -> bool:
     if stored is None:
-        return bool(heard.authors)
-    return heard.authors != stored.authors or abs(heard.heard - stored.heard) >= _HEARD_MS
+        return bool(received.authors)
+    return received.authors != stored.authors or abs(received.heard - stored.heard) >= _REWRITE_INTERVAL_MS
 
 
-def _replace_lists(db: sqlite3.Connection, new: Sequence[LeadList], ended: Sequence[LeadList]) -> None:
-    for listed in ended:
-        remove_lead_list(db, listed)
-    for listed in new:
-        put_lead_list(db, listed)
+def _replace_lists(
+    db: sqlite3.Connection, new_lists: Sequence[LeadList], ended_lists: Sequence[LeadList]
+) -> None:
+    for lead_list in ended_lists:
+        remove_lead_list(db, lead_list)
+    for lead_list in new_lists:
+        put_lead_list(db, lead_list)

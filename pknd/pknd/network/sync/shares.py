@@ -36,25 +36,25 @@ PAUSE_MS = 3_600_000
 STRANGER_PAUSE_MS = 24 * PAUSE_MS
 
 
-class StrangersMet:
+class RecentStrangers:
     """Strangers who share the room for strangers' records. Bounded, since anybody can make new keys."""
 
     def __init__(self) -> None:
-        self._met: LRUCache[AuthorId, None] = LRUCache(MAX_STRANGERS)
+        self._authors: LRUCache[AuthorId, None] = LRUCache(MAX_STRANGERS)
 
     def __len__(self) -> int:
-        return len(self._met)
+        return len(self._authors)
 
-    def met(self, author: AuthorId) -> None:
-        self._met[author] = None
+    def add(self, author: AuthorId) -> None:
+        self._authors[author] = None
 
-    def forget(self, known: Collection[AuthorId]) -> None:
+    def forget(self, known_authors: Collection[AuthorId]) -> None:
         """These are strangers no more."""
-        for author in [author for author in self._met if author in known]:
-            del self._met[author]
+        for author in [author for author in self._authors if author in known_authors]:
+            del self._authors[author]
 
 
-class Shares:
+class DiskShares:
     """Quotas and caps by the current view of people.
 
     A paused author is not wanted. Records that are merely dropped would be fetched after each comparison, and
@@ -62,11 +62,11 @@ class Shares:
     """
 
     def __init__(self, people: CurrentView, max_disk: Callable[[], int], now: Callable[[], int]) -> None:
-        self.strangers = StrangersMet()
+        self.strangers = RecentStrangers()
         self._people = people
         self._max_disk = max_disk
         self._now = now
-        self._paused: FIFOCache[AuthorId, tuple[int, object]] = FIFOCache(MAX_STRANGERS)
+        self._pauses: FIFOCache[AuthorId, tuple[int, object]] = FIFOCache(MAX_STRANGERS)
         """The start of each pause, and the circumstances whose change ends it."""
 
     def quota(self, author: AuthorId) -> Quota | None:
@@ -74,7 +74,7 @@ class Shares:
         view = self._people.view
         if author == view.me or author in view.former or author in view.writers or author in view.leads:
             return None
-        return self._share(author)
+        return self._base_quota(author)
 
     def lead_quota(self) -> LeadQuota:
         return lead_quota(self._people.view, self._max_disk())
@@ -99,69 +99,75 @@ class Shares:
             return None
         if view.trust(author) is Trust.TRUSTED:
             return Caps(close_cap(max_disk, max_disk=max_disk))
-        share = self._share(author).bytes
+        share_bytes = self._base_quota(author).bytes
         if author in view.former and author in view.writers:
-            return Caps(close_cap(share, max_disk=max_disk), max(share, circles_room(max_disk) // 2))
+            return Caps(
+                close_cap(share_bytes, max_disk=max_disk), max(share_bytes, circles_room(max_disk) // 2)
+            )
         if author in view.former or self._is_member(author):
-            return Caps(close_cap(share, max_disk=max_disk), share if author in view.former else None)
+            return Caps(
+                close_cap(share_bytes, max_disk=max_disk), share_bytes if author in view.former else None
+            )
         return Caps(
-            distant_cap(share, len(view.quotas) + len(view.leads) + len(self.strangers), max_disk=max_disk)
+            distant_cap(
+                share_bytes, len(view.quotas) + len(view.leads) + len(self.strangers), max_disk=max_disk
+            )
         )
 
-    def pause(self, authors: Collection[AuthorId]) -> bool:
+    def pause_authors(self, authors: Collection[AuthorId]) -> bool:
         """Stop wanting authors who exceeded a cap; whether one of them was wanted until now."""
-        new = [author for author in authors if author not in self._paused]
-        for author in new:
-            self._paused[author] = (self._now(), self._circumstances(author))
+        newly_paused = [author for author in authors if author not in self._pauses]
+        for author in newly_paused:
+            self._pauses[author] = (self._now(), self._pause_conditions(author))
             log.event("sync.author_paused", LogLevel.WARNING, author=did_key(author))
-        return bool(new)
+        return bool(newly_paused)
 
     @property
-    def paused(self) -> frozenset[AuthorId]:
-        return frozenset(self._paused)
+    def paused_authors(self) -> frozenset[AuthorId]:
+        return frozenset(self._pauses)
 
-    def end_pauses(self) -> bool:
+    def end_expired_pauses(self) -> bool:
         """End the pauses that are over; whether there was one."""
-        over = [author for author in self._paused if self._is_over(author)]
-        for author in over:
-            del self._paused[author]
-        return bool(over)
+        expired = [author for author in self._pauses if self._is_pause_over(author)]
+        for author in expired:
+            del self._pauses[author]
+        return bool(expired)
 
     async def alerts(self) -> list[Alert]:
         """Name the paused people whom the user deals with."""
         view = self._people.view
-        more = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
+        raise_limit = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
         return [
             Alert(
                 "share-full",
-                f"{view.name(one)[0]} has filled their share of your disk,"
+                f"{view.name(author)[0]} has filled their share of your disk,"
                 " so their pages come late or not at all",
-                Notice("block them, or allow more room", more),
+                Notice("block them, or allow more room", raise_limit),
             )
-            for one in self._paused
-            if view.trust(one) is Trust.TRUSTED or self._is_member(one)
+            for author in self._pauses
+            if view.trust(author) is Trust.TRUSTED or self._is_member(author)
         ]
 
-    def _is_over(self, author: AuthorId) -> bool:
-        began, circumstances = self._paused[author]
+    def _is_pause_over(self, author: AuthorId) -> bool:
+        started_at, conditions = self._pauses[author]
         is_near = author in self._people.view.distances or self._is_member(author)
-        lasts = 0 <= self._now() - began < (PAUSE_MS if is_near else STRANGER_PAUSE_MS)
-        return not lasts or circumstances != self._circumstances(author)
+        is_running = 0 <= self._now() - started_at < (PAUSE_MS if is_near else STRANGER_PAUSE_MS)
+        return not is_running or conditions != self._pause_conditions(author)
 
-    def _circumstances(self, author: AuthorId) -> object:
+    def _pause_conditions(self, author: AuthorId) -> object:
         view = self._people.view
-        removed = sum(owner == author for owner, _ in view.removed)
-        return view.trust(author), self._is_member(author), self._max_disk(), removed
+        removed_count = sum(owner == author for owner, _ in view.removed)
+        return view.trust(author), self._is_member(author), self._max_disk(), removed_count
 
     def _is_member(self, author: AuthorId) -> bool:
         return author in self._people.view.writers
 
-    def _share(self, author: AuthorId) -> Quota:
+    def _base_quota(self, author: AuthorId) -> Quota:
         view, max_disk = self._people.view, self._max_disk()
-        found = [view.quotas[author]] if author in view.quotas else []
+        quotas = [view.quotas[author]] if author in view.quotas else []
         if author in view.former:
-            found.append(member_quota(len(view.former), max_disk=max_disk))
-        elif not found and self._is_member(author):
-            found.append(member_quota(len(view.companions), max_disk=max_disk))
-        stranger = stranger_quota(len(self.strangers), max_disk=max_disk)
-        return max(found, key=lambda quota: quota.bytes, default=stranger)
+            quotas.append(member_quota(len(view.former), max_disk=max_disk))
+        elif not quotas and self._is_member(author):
+            quotas.append(member_quota(len(view.companions), max_disk=max_disk))
+        fallback = stranger_quota(len(self.strangers), max_disk=max_disk)
+        return max(quotas, key=lambda quota: quota.bytes, default=fallback)

@@ -18,21 +18,23 @@ from pkn_protocol.records.signing import SIGNATURE_BYTES, Signed, verify
 from pknd.base.worker import Pipes
 
 _KEY_BYTES = 32
-_HEAD = Struct(f">{_KEY_BYTES}s{SIGNATURE_BYTES}sI")
+_HEADER = Struct(f">{_KEY_BYTES}s{SIGNATURE_BYTES}sI")
 
 
-def packed(signed: Sequence[Signed]) -> bytes:
+def encode_request(signatures: Sequence[Signed]) -> bytes:
     """A request."""
-    return b"".join(_HEAD.pack(key, signature, len(message)) + message for key, message, signature in signed)
+    return b"".join(
+        _HEADER.pack(key, signature, len(message)) + message for key, message, signature in signatures
+    )
 
 
-def _answer(request: bytes) -> bytes:
-    source, valid = io.BytesIO(request), []
-    while head := source.read(_HEAD.size):
-        public, signature, size = _HEAD.unpack(head)
-        valid.append(verify(public, source.read(size), signature))
-    return bytes(valid)
+def _verify_request(request: bytes) -> bytes:
+    source, verdicts = io.BytesIO(request), []
+    while header := source.read(_HEADER.size):
+        public_key, signature, size = _HEADER.unpack(header)
+        verdicts.append(verify(public_key, source.read(size), signature))
+    return bytes(verdicts)
 
 
 if __name__ == "__main__":
-    Pipes.to_daemon().serve(_answer)
+    Pipes.to_daemon().serve(_verify_request)

@@ -20,10 +20,10 @@ from pknd.storage.store.records.sums import PeriodRow, ids_of_row, is_uneven, su
 from pknd.storage.store.rows import select_found
 from pknd.storage.store.social.teams import known_circle
 
-MANY_AUTHORS = 1000
+FULL_SCAN_THRESHOLD = 1000
 """For more of them going through all sums costs less than a question each."""
 
-PassedOn = Callable[[sqlite3.Connection, Cid, list[bytes]], list[bytes]]
+BlockFilter = Callable[[sqlite3.Connection, Cid, list[bytes]], list[bytes]]
 """Corrects the blocks that answer a whole id. The search adds forwarded hits, and keeps copies back."""
 
 
@@ -36,87 +36,87 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
     """The rows that a connection compares, with the version of the snapshot."""
     version = feed.version_of(db)
     table: dict[Key, tuple[int, bytes]] = {}
-    uneven: set[AuthorId] = set()
+    uneven_authors: set[AuthorId] = set()
     refused: dict[AuthorId, list[RowName]] = {}
     for name in query.refused:
         refused.setdefault(name.author, []).append(name)
-    whole: dict[AuthorId, bytes] = {}
+    unfiltered_authors: dict[AuthorId, bytes] = {}
     for author, floor in query.authors.items():
         if is_uneven(db, author, query.at):
-            uneven.add(author)
+            uneven_authors.add(author)
         elif floor is None and author not in refused:
-            whole[author] = query.pair.hash(author)
+            unfiltered_authors[author] = query.pair.hash(author)
             continue
         totals = sums_at(db, author, query.scopes_of(author), at=query.at, floor=floor)
         for name in refused.get(author, ()):
             row = PeriodRow(*name)
             if row in totals:
-                totals[row] = _without(db, totals[row], row, query.refused[name], query)
-        hashed = query.pair.hash(author)
+                totals[row] = _subtract_refused(db, totals[row], row, query.refused[name], query)
+        author_hash = query.pair.hash(author)
         for row, total in totals.items():
             if total.count:
-                table[(row.scope, hashed, row.period)] = (total.count, total.digest())
-    for scope, author, period, count, value in _kept_sums(db, whole, query):
-        table[(scope, whole[author], period)] = (count, sha256(value).digest())
-    return RowsRead(table, version, frozenset(uneven))
+                table[(row.scope, author_hash, row.period)] = (total.count, total.digest())
+    for scope, author, period, count, value in _stored_sums(db, unfiltered_authors, query):
+        table[(scope, unfiltered_authors[author], period)] = (count, sha256(value).digest())
+    return RowsRead(table, version, frozenset(uneven_authors))
 
 
 def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> dict[Key, list[Cid]]:
     """The ids of these rows, newest first."""
     authors = {query.pair.hash(author): author for author in query.authors}
-    found: dict[Key, list[Cid]] = {}
-    for scope, hashed, period in rows:
-        author = authors.get(hashed)
+    ids_by_row: dict[Key, list[Cid]] = {}
+    for scope, author_hash, period in rows:
+        author = authors.get(author_hash)
         if author is None or not query.covers(scope, author):
             continue
         refused = query.refused.get(RowName(scope, author, period), frozenset())
         ids = ids_of_row(db, PeriodRow(scope, author, period), at=query.at, floor=query.authors[author])
-        found[(scope, hashed, period)] = [cid for cid in ids if cid not in refused]
-    return found
+        ids_by_row[(scope, author_hash, period)] = [cid for cid in ids if cid not in refused]
+    return ids_by_row
 
 
 def read_records(
-    db: sqlite3.Connection, wanted: ReadRecords, peer: AuthorId, passed_on: PassedOn
+    db: sqlite3.Connection, request: ReadRecords, peer: AuthorId, block_filter: BlockFilter
 ) -> tuple[list[bytes], list[Cid]]:
     """Blocks, and the whole ids that are missing; what may not be seen is missing like what is not held."""
     blocks: dict[bytes, None] = {}
     missing: list[Cid] = []
-    named = [(cid, travelling(db, cid)) for cid in wanted.ids]
-    named += [one for author, shorts in wanted.named for one in of_shorts(db, author, shorts)]
-    sealed = [cid for cid, held in named if held and held.scope]
-    early = _early_words(db, sealed, peer, wanted.scopes - wanted.bare)
-    for place, (cid, held) in enumerate(named):
-        found = None if cid in early else _givable(db, cid, held, wanted.scopes)
-        given = [] if found is None else [*(_device_blocks(db, cid) if wanted.devices else ()), found]
-        if place < len(wanted.ids):
-            given = passed_on(db, cid, given)
-        blocks.update(dict.fromkeys(given))
-        if not given:
+    requested = [(cid, travelling(db, cid)) for cid in request.ids]
+    requested += [match for author, short_ids in request.named for match in of_shorts(db, author, short_ids)]
+    sealed_ids = [cid for cid, wire_record in requested if wire_record and wire_record.scope]
+    withheld = _recognised_to_withhold(db, sealed_ids, peer, request.scopes - request.bare)
+    for index, (cid, wire_record) in enumerate(requested):
+        block = None if cid in withheld else _sendable_block(db, cid, wire_record, request.scopes)
+        reply_blocks = [] if block is None else [*(_device_blocks(db, cid) if request.devices else ()), block]
+        if index < len(request.ids):
+            reply_blocks = block_filter(db, cid, reply_blocks)
+        blocks.update(dict.fromkeys(reply_blocks))
+        if not reply_blocks:
             missing.append(cid)
     return list(blocks), missing
 
 
-def places_of(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowName]:
+def locate_records(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowName]:
     """The rows of those records that are held and travel."""
-    found: dict[Cid, RowName] = {}
+    row_names: dict[Cid, RowName] = {}
     for cid in ids:
         row = db.execute("SELECT scope, author, period FROM record WHERE id = ? AND wire", (cid,)).fetchone()
         if row is not None:
-            found[cid] = RowName(row[0], AuthorId(row[1]), row[2])
-    return found
+            row_names[cid] = RowName(row[0], AuthorId(row[1]), row[2])
+    return row_names
 
 
-def held_shorts(db: sqlite3.Connection, author: AuthorId, shorts: Sequence[ShortId]) -> set[ShortId]:
+def known_short_ids(db: sqlite3.Connection, author: AuthorId, short_ids: Sequence[ShortId]) -> set[ShortId]:
     """Those that name a record which is held, or was retracted."""
-    return {short_id(cid) for cid, _ in of_shorts(db, author, shorts)}
+    return {short_id(cid) for cid, _ in of_shorts(db, author, short_ids)}
 
 
-def _kept_sums(
+def _stored_sums(
     db: sqlite3.Connection, authors: Collection[AuthorId], query: RowsQuery
 ) -> Iterator[tuple[bytes, AuthorId, int, int, bytes]]:
     """The kept sums of authors, in the scopes that the query asks for."""
     columns = "SELECT scope, author, period, count, value FROM period_sum"
-    if len(authors) * (1 + len(query.open_scopes)) > MANY_AUTHORS:
+    if len(authors) * (1 + len(query.open_scopes)) > FULL_SCAN_THRESHOLD:
         for row in db.execute(columns):
             if row[1] in authors and query.covers(row[0], row[1]):
                 yield row
@@ -126,7 +126,7 @@ def _kept_sums(
             yield from db.execute(f"{columns} WHERE scope = ? AND author = ?", (scope, author))
 
 
-def _without(
+def _subtract_refused(
     db: sqlite3.Connection, total: PeriodSum, row: PeriodRow, refused: Collection[Cid], query: RowsQuery
 ) -> PeriodSum:
     for cid in ids_of_row(db, row, at=query.at, floor=query.authors[row.author]):
@@ -135,8 +135,8 @@ def _without(
     return total
 
 
-def _early_words(
-    db: sqlite3.Connection, sealed: Sequence[Cid], peer: AuthorId, proven: Collection[bytes]
+def _recognised_to_withhold(
+    db: sqlite3.Connection, sealed_ids: Sequence[Cid], peer: AuthorId, proven_tags: Collection[bytes]
 ) -> set[Cid]:
     """Find the recognised words in named circles of which the peer has yet to prove a key.
 
@@ -148,29 +148,29 @@ def _early_words(
         circle = known_circle(db, audience)
         # A removed person lacks the newer keys. The devices of a user who is out have all.
         return circle is not None and any(
-            tag not in proven for tag in circle.readable_by(peer) or circle.epochs
+            tag not in proven_tags for tag in circle.readable_by(peer) or circle.epochs
         )
 
-    parts = select_found(
+    rows = select_found(
         db,
         "SELECT outside.id, opened.audience FROM found CROSS JOIN record AS outside ON outside.id = column1"
         " CROSS JOIN record AS opened ON opened.rowid = outside.inner WHERE +opened.mark = ?",
-        [(one,) for one in sealed],
+        [(cid,) for cid in sealed_ids],
         MARK,
     )
-    behind = set(filter(lacks_key, {audience for _, audience in parts}))
-    return {cid for cid, audience in parts if audience in behind}
+    unproven_audiences = set(filter(lacks_key, {audience for _, audience in rows}))
+    return {cid for cid, audience in rows if audience in unproven_audiences}
 
 
-def _givable(
-    db: sqlite3.Connection, cid: Cid, found: Travelling | None, scopes: Collection[bytes]
+def _sendable_block(
+    db: sqlite3.Connection, cid: Cid, wire_record: Travelling | None, scopes: Collection[bytes]
 ) -> bytes | None:
-    if found is None:
-        by = retraction_of(db, cid)
-        found = travelling(db, by) if by is not None else None
-    if found is None:
+    if wire_record is None:
+        retraction_id = retraction_of(db, cid)
+        wire_record = travelling(db, retraction_id) if retraction_id is not None else None
+    if wire_record is None:
         return None
-    return None if found.audience is not None or found.scope not in scopes else found.block
+    return None if wire_record.audience is not None or wire_record.scope not in scopes else wire_record.block
 
 
 def _device_blocks(db: sqlite3.Connection, cid: Cid) -> list[bytes]:

@@ -55,7 +55,7 @@ class Changes(Protocol):
 
     async def compare(self, circle: str) -> set[AuthorId]: ...
 
-    async def keep_up(self) -> None: ...
+    async def write_due_changes(self) -> None: ...
 
 
 class DeviceRemoval:
@@ -94,7 +94,7 @@ class DeviceRemoval:
             log.event("people.device_removed", device=found.id[:16], kept=plan.kept.count)
             await self._people.circles_changed(written)
             await asyncio.gather(*map(self._changes.compare, self._people.view.teams))
-            await self._changes.keep_up()
+            await self._changes.write_due_changes()
             if found.removed is not None and plan.remaining:
                 # Peers leave out what they have refused for as long as the connection lasts.
                 self._peers.reconnect()

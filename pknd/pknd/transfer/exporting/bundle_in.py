@@ -88,7 +88,9 @@ class BundleImport:
                         _count_refused(refused, taken, given)
                         await contents.expect([*(one.id for one in taken.added), *taken.known])
                 if batch.contents:
-                    rows, without_room = await contents.take(batch.contents, has_room=await self._has_room())
+                    rows, without_room = await contents.store_blocks(
+                        batch.contents, has_room=await self._has_room()
+                    )
                     complete += len(rows)
                     left_out += without_room
                 yield Progress(reader.offset, size, path.name)
@@ -167,7 +169,7 @@ def _packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
 def _count_refused(refused: Counter[str], taken: IngestResult, given: int) -> None:
     for reason, ids in taken.refused.items():
         refused[reason] += len(ids)
-    refused[_RETRACTED] += taken.retracted
-    refused[_UNKNOWN_DEVICE] += len(taken.unknown)
-    told = sum(map(len, taken.refused.values())) + taken.retracted + len(taken.unknown)
+    refused[_RETRACTED] += taken.retracted_count
+    refused[_UNKNOWN_DEVICE] += len(taken.unknown_device_blocks)
+    told = sum(map(len, taken.refused.values())) + taken.retracted_count + len(taken.unknown_device_blocks)
     refused[_INVALID] += max(0, given - len(taken.added) - len(taken.known) - told)

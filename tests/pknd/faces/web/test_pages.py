@@ -244,7 +244,7 @@ async def test_an_invitation_is_made_shown_and_accepted(
     anna: Inside, browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # A try in the background must not come between Bruno's start and the second form.
-    monkeypatch.setattr("pknd.network.invitations.joining.FIRST_PAUSE_SECONDS", 300)
+    monkeypatch.setattr("pknd.network.invitations.joining.FIRST_BACKOFF_SECONDS", 300)
     status, page = await browser.send("/invitations", name="Bruno")
     assert status == 200
     assert "Invite Bruno" in page

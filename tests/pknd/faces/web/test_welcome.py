@@ -31,7 +31,7 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkey
         await published(anna, "# Home\n\nWind tunnels are booked here.", "aero")
         link = (await anna.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
         # In an office the two have met before the newcomer has a name.
-        address = new.daemon.network.directory.listening()[0]
+        address = new.daemon.network.directory.listen_addresses()[0]
         assert not (await anna.daemon.network.directory.connect(ConnectRequest(address))).name
         assert "Welcome to pkn" in (await browser.get("/"))[1]
         assert (await browser.send("/welcome", name=" ", link=link))[0] == 422
@@ -91,7 +91,7 @@ async def test_a_founder_mails_a_file_and_only_the_click_joins(tmp_path):
         form = part_of(await opened(file), "main")
         assert form.find(".//h1").text_content() == "Join aero" and form.forms[0].fields["link"] == file
         await settle()
-        assert not (await new.daemon.network.joins.joins()).joins
+        assert not (await new.daemon.network.joins.list_joins()).joins
         assert not (await anna.daemon.social.circles.circle("aero")).members
         quoted = textwrap.indent(textwrap.fill(file, 60), "> > ")
         assert "Wind tunnels." in (await his.send("/join", name="Bruno", link=quoted))[1]

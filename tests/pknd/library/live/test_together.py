@@ -212,7 +212,7 @@ async def test_writers_meet_through_a_relay_and_on_a_second_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # As in a large circle, where each has enough neighbours and is told of only some members.
-    monkeypatch.setattr(Friends, "present", lambda _: {})
+    monkeypatch.setattr(Friends, "present_contacts", lambda _: {})
     async with wiki(tmp_path, "Hub", "Ada", "Ben") as (hub, ada, ben):
         for one in (ada, ben):
             await one.stop()

@@ -20,7 +20,7 @@ from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.base.errors import DomainError
 from pknd.library.publishing.gate import word_drafts
 from pknd.network.sync.changes import ChangeExchange
-from pknd.network.sync.grants import GrantKeeper
+from pknd.network.sync.grants import GrantExchange
 from pknd.storage.store.records.states import current_version
 from tests.support.apart import Apart, awake, visit
 from tests.support.audience_changes import change_audience
@@ -187,8 +187,8 @@ def delay_keys(monkeypatch: pytest.MonkeyPatch, person: Inside) -> asyncio.Event
 
         return later
 
-    monkeypatch.setattr(GrantKeeper, "take", delayed(GrantKeeper.take))
-    monkeypatch.setattr(ChangeExchange, "_take", delayed(ChangeExchange._take))
+    monkeypatch.setattr(GrantExchange, "receive", delayed(GrantExchange.receive))
+    monkeypatch.setattr(ChangeExchange, "_store_pulled", delayed(ChangeExchange._store_pulled))
     return allowed
 
 

@@ -33,7 +33,7 @@ async def make(tmp_path: Path) -> AsyncIterator[PartyFactory]:
 @pytest.fixture
 def short() -> Limits:
     """Times short enough to wait for."""
-    return Limits(close_seconds=0.3, settle_seconds=0.5)
+    return Limits(close_seconds=0.3, duplicate_seconds=0.5)
 
 
 @pytest.fixture(autouse=True)

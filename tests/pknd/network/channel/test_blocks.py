@@ -16,8 +16,8 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.records.ids import cid_text, raw_cid
 from pkn_protocol.records.walk import BadBlock
 from pknd.network.channel import bulk
-from pknd.network.channel.blocks import parse_token, token_text
-from pknd.network.channel.budgets import ArrivalBudgets
+from pknd.network.channel.blocks import encode_token, parse_token
+from pknd.network.channel.budgets import HandshakeBudgets
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.errors import ConnectionClosed, SourceBusy
 from pknd.network.channel.limits import Limits
@@ -43,15 +43,15 @@ async def linked(make: PartyFactory, **settings: object) -> tuple[Party, Party]:
 
 async def test_both_the_dialling_and_the_listening_side_fetch(make: PartyFactory) -> None:
     ada, bruno = await linked(make)
-    assert await ada.link_to(bruno).fetch_block(CID, most_bytes=MOST) == BLOCK
-    assert await bruno.link_to(ada).fetch_block(CID, most_bytes=MOST) == BLOCK
+    assert await ada.link_to(bruno).fetch_block(CID, max_bytes=MOST) == BLOCK
+    assert await bruno.link_to(ada).fetch_block(CID, max_bytes=MOST) == BLOCK
     assert ada.link_to(bruno).bytes_out >= MOST and ada.link_to(bruno).bytes_in >= MOST
 
 
 async def test_what_is_absent_and_what_may_not_be_seen_are_answered_alike(make: PartyFactory) -> None:
     ada, bruno = await linked(make)
     other = raw_cid(b"not here")
-    assert await ada.link_to(bruno).fetch_block(other, most_bytes=MOST) is None
+    assert await ada.link_to(bruno).fetch_block(other, max_bytes=MOST) is None
     answers = []
     for cid in (cid_text(other), "bafy", "%2e%2e%2fpknd.log"):
         async with asking(ada, bruno, cid) as response:
@@ -67,7 +67,7 @@ async def asking(
     """A request of Ada's to Bruno, below our own client."""
     own = ada.link_to(bruno).peer.token if token is None else token
     async with (
-        aiohttp.ClientSession(headers={"Authorization": f"Bearer {token_text(own)}"}) as http,
+        aiohttp.ClientSession(headers={"Authorization": f"Bearer {encode_token(own)}"}) as http,
         http.get(
             f"https://{LOOPBACK}:{bruno.port}/v1/blocks/{cid}", headers=headers, ssl=client_context()
         ) as response,
@@ -110,9 +110,9 @@ async def test_a_token_is_good_for_its_connection_alone_and_dies_with_it(make: P
         assert response.status == 200
     link = bruno.link_to(ada)
     await ada.network.stop()
-    await link.wait_over()
+    await link.wait_closed()
     async with (
-        aiohttp.ClientSession(headers={"Authorization": f"Bearer {token_text(token)}"}) as http,
+        aiohttp.ClientSession(headers={"Authorization": f"Bearer {encode_token(token)}"}) as http,
         http.get(
             f"https://{LOOPBACK}:{bruno.port}/v1/blocks/{cid_text(CID)}", ssl=client_context()
         ) as response,
@@ -126,56 +126,56 @@ async def test_many_blocks_come_over_few_connections(
 ) -> None:
     ada, bruno = await linked(make)
     arrived: list[object] = []
-    enter = ArrivalBudgets.enter
+    enter = HandshakeBudgets.enter
 
-    def counted(budgets: ArrivalBudgets, address: str, now: float) -> str | None:
+    def counted(budgets: HandshakeBudgets, address: str, now: float) -> str | None:
         arrived.append(address)
         return enter(budgets, address, now)
 
-    monkeypatch.setattr(ArrivalBudgets, "enter", counted)
-    texts = [f"text {number}".encode() for number in range(Limits().new_per_minute + 10)]
+    monkeypatch.setattr(HandshakeBudgets, "enter", counted)
+    texts = [f"text {number}".encode() for number in range(Limits().connections_per_minute + 10)]
     bruno.blocks |= {raw_cid(text): text for text in texts}
     link = ada.link_to(bruno)
     for text in texts:
-        assert await link.fetch_block(raw_cid(text), most_bytes=MOST) == text
-    assert len(arrived) <= Limits().bulk_at_once
+        assert await link.fetch_block(raw_cid(text), max_bytes=MOST) == text
+    assert len(arrived) <= Limits().bulk_per_peer
 
 
 async def test_nothing_is_fetched_after_the_connection_ended(make: PartyFactory) -> None:
     ada, bruno = await linked(make)
     link = ada.link_to(bruno)
     await bruno.network.stop()
-    await link.wait_over()
+    await link.wait_closed()
     with pytest.raises(ConnectionClosed):
-        await link.fetch_block(CID, most_bytes=MOST)
+        await link.fetch_block(CID, max_bytes=MOST)
 
 
 async def test_one_peer_has_only_so_many_blocks_at_a_time(make: PartyFactory) -> None:
     ada, bruno = await linked(make)
-    bruno.link_to(ada).blocks_being_given = Limits().bulk_at_once
+    bruno.link_to(ada).active_uploads = Limits().bulk_per_peer
     async with asking(ada, bruno, cid_text(CID)) as response:
         assert response.status == 429
 
 
 @pytest.mark.slow
 async def test_only_who_asks_for_more_than_its_own_share_is_closed_for_it(make: PartyFactory) -> None:
-    ada, bruno = await linked(make, limits=replace(Limits(), bulk_refusals=2, bulk_in_all=0))
+    ada, bruno = await linked(make, limits=replace(Limits(), max_bulk_refusals=2, bulk_total=0))
     link = ada.link_to(bruno)
     for _ in range(4):
         async with asking(bruno, ada, cid_text(CID)) as response:
             assert (response.status, response.headers["Retry-After"]) == (429, "1")
     assert ada.network.connections == {bruno.device: link}
-    link.blocks_being_given = Limits().bulk_at_once
+    link.active_uploads = Limits().bulk_per_peer
     for _ in range(3):
         async with asking(bruno, ada, cid_text(CID)) as response:
             assert response.status == 429
-    await link.wait_over()
+    await link.wait_closed()
     assert link.ended is not None and link.ended.code is CloseCode.OVER_BUDGET
 
 
 def test_a_token_survives_its_text_form_and_nothing_else_is_one() -> None:
     token = Randomness("token")(32)
-    assert parse_token(f"Bearer {token_text(token)}") == token
+    assert parse_token(f"Bearer {encode_token(token)}") == token
     for text in ("", "Bearer", "Basic abc", "Bearer é", "Bearer a", "Bearer " + "a" * 500):
         assert parse_token(text) in (None, b"")
 
@@ -261,12 +261,12 @@ async def fetching(
 
         async def fetch(*, alive: bool = True) -> bytes | None:
             if partials is None:
-                return await client.fetch(source, CID, most_bytes=most_bytes, alive=lambda: alive)
+                return await client.fetch(source, CID, max_bytes=most_bytes, is_alive=lambda: alive)
             into = Partials(partials).open(CID, most_bytes=MOST)
             try:
                 return (
                     into.path.read_bytes()
-                    if await client.receive(source, CID, into, alive=lambda: alive)
+                    if await client.receive(source, CID, into, is_alive=lambda: alive)
                     else None
                 )
             finally:
@@ -285,7 +285,7 @@ async def test_a_false_certificate_never_gets_the_token() -> None:
     async with false_server(context) as server:
         with pytest.raises(ConnectionClosed, match="another certificate"):
             await client.fetch(
-                BlockSource(LOOPBACK, server.port, digest, TOKEN), CID, most_bytes=MOST, alive=lambda: True
+                BlockSource(LOOPBACK, server.port, digest, TOKEN), CID, max_bytes=MOST, is_alive=lambda: True
             )
         await client.close()
     assert bytes(server.received) == b""
@@ -294,7 +294,7 @@ async def test_a_false_certificate_never_gets_the_token() -> None:
 async def test_the_right_certificate_does_get_it() -> None:
     async with fetching(whole(BLOCK)) as (server, fetch):
         assert await fetch() == BLOCK
-        assert token_text(TOKEN).encode() in server.received
+        assert encode_token(TOKEN).encode() in server.received
 
 
 async def test_a_redirect_is_not_followed() -> None:
@@ -349,7 +349,7 @@ async def test_a_slow_sender_is_seen_to_send_long_before_a_piece_is_full(tmp_pat
     source = BlockSource(LOOPBACK, listening.sockets[0].getsockname()[1], digest, TOKEN)
     client = BulkClient(Limits())
     into = Partials(tmp_path).open(CID, most_bytes=MOST)
-    receiving = asyncio.create_task(client.receive(source, CID, into, alive=lambda: True))
+    receiving = asyncio.create_task(client.receive(source, CID, into, is_alive=lambda: True))
     await until("the beginning", lambda: into.length > 0)
     assert not receiving.done() and into.length < 100_000
     over.set()
@@ -375,7 +375,7 @@ def nothing(writer: asyncio.StreamWriter, request: str) -> None:
 
 @pytest.fixture
 def one_thread(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bulk, "_THREADS", 1)
+    monkeypatch.setattr(bulk, "_TRANSFER_THREADS", 1)
 
 
 @pytest.mark.usefixtures("one_thread")
@@ -503,7 +503,7 @@ async def test_a_sender_that_falls_silent_is_given_up() -> None:
     client = BulkClient(limits)
     with pytest.raises(ConnectionClosed, match="nothing came"):
         await client.fetch(
-            BlockSource(LOOPBACK, port, digest, TOKEN), CID, most_bytes=MOST, alive=lambda: True
+            BlockSource(LOOPBACK, port, digest, TOKEN), CID, max_bytes=MOST, is_alive=lambda: True
         )
     await client.close()
     stopped.set()

@@ -218,7 +218,7 @@ async def test_more_requests_at_a_time_than_agreed_wait_on_this_side(make: Party
     await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     open_gate.set()
     assert await asyncio.gather(*asking) == [m.Holds(b"")] * 100
-    assert most <= Limits().answered_at_once
+    assert most <= Limits().max_concurrent_answers
     assert not bruno.heard.violations
 
 

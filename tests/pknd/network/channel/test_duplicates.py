@@ -9,9 +9,9 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.records.ids import DeviceId
-from pknd.network.channel.connection import VIOLATIONS
+from pknd.network.channel.connection import VIOLATION_CODES
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.registry import Verdict, judge
+from pknd.network.channel.registry import DuplicateVerdict, resolve_duplicate
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import PATIENCE_SECONDS, Party
 
@@ -88,12 +88,12 @@ def _over(party: Party) -> set[int]:
     return {id(link) for link in party.heard.served if link.closed}
 
 
-def verdict(*, mine: DeviceId, old_outbound: bool, new_outbound: bool, age: float) -> Verdict:
-    return judge(
-        mine=mine,
-        theirs=LARGE if mine == SMALL else SMALL,
+def verdict(*, mine: DeviceId, old_outbound: bool, new_outbound: bool, age: float) -> DuplicateVerdict:
+    return resolve_duplicate(
+        own_device=mine,
+        peer_device=LARGE if mine == SMALL else SMALL,
         old_outbound=old_outbound,
-        old_seconds=age,
+        old_age_seconds=age,
         new_outbound=new_outbound,
         limits=Limits(),
     )
@@ -102,21 +102,21 @@ def verdict(*, mine: DeviceId, old_outbound: bool, new_outbound: bool, age: floa
 @pytest.mark.parametrize(
     ("old_outbound", "new_outbound", "age", "expected"),
     [
-        (True, True, 0.0, Verdict.KEEP_OLD),
-        (False, True, 0.0, Verdict.KEEP_OLD),
-        (True, False, 1.0, Verdict.KEEP_OLD),
-        (True, False, 60.0, Verdict.TAKE_NEW),
-        (False, False, 0.0, Verdict.TAKE_NEW),
-        (False, False, 60.0, Verdict.TAKE_NEW),
+        (True, True, 0.0, DuplicateVerdict.KEEP_OLD),
+        (False, True, 0.0, DuplicateVerdict.KEEP_OLD),
+        (True, False, 1.0, DuplicateVerdict.KEEP_OLD),
+        (True, False, 60.0, DuplicateVerdict.TAKE_NEW),
+        (False, False, 0.0, DuplicateVerdict.TAKE_NEW),
+        (False, False, 60.0, DuplicateVerdict.TAKE_NEW),
     ],
 )
 def test_the_smaller_key_decides_and_the_larger_waits(
-    old_outbound: bool, new_outbound: bool, age: float, expected: Verdict
+    old_outbound: bool, new_outbound: bool, age: float, expected: DuplicateVerdict
 ) -> None:
     assert verdict(mine=SMALL, old_outbound=old_outbound, new_outbound=new_outbound, age=age) is expected
     waiting = verdict(mine=LARGE, old_outbound=old_outbound, new_outbound=new_outbound, age=age)
-    assert waiting is Verdict.OTHER_SIDE_DECIDES
+    assert waiting is DuplicateVerdict.OTHER_SIDE_DECIDES
 
 
 def test_a_duplicate_is_nobodys_fault() -> None:
-    assert CloseCode.DUPLICATE not in VIOLATIONS
+    assert CloseCode.DUPLICATE not in VIOLATION_CODES

@@ -224,7 +224,7 @@ async def test_more_requests_than_agreed_are_a_violation(make: PartyFactory) -> 
     ada.answer = answer
     link = await bruno.dial(ada)
     for number in range(101, 140):
-        await link._put(m.Envelope(m.Have(()), request=number))
+        await link._enqueue(m.Envelope(m.Have(()), request=number))
     await ada.until(lambda: bool(ada.heard.ended))
     assert [end.code for end in ada.heard.violations] == [CloseCode.OVER_BUDGET]
 
@@ -233,7 +233,7 @@ async def test_unknown_messages_and_late_replies_are_no_fault(make: PartyFactory
     ada, bruno = await make("ada"), await make("bruno")
     link = await bruno.dial(ada)
     for envelope in (m.Envelope(m.Unsupported("later")), m.Envelope(m.Pong(), reply=77)):
-        await link._put(envelope)
+        await link._enqueue(envelope)
     assert await link.request(m.Unsupported("later"), timeout_s=PATIENCE_SECONDS) == m.Unsupported("later")
     assert not ada.heard.violations and bruno.device in ada.network.connections
 
@@ -283,17 +283,17 @@ async def test_a_vanished_peer_is_noticed_by_a_check(make: PartyFactory, short: 
     link = await ada.dial(bruno)
     there = await bruno.until_linked(ada)
     await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
-    bruno_transport = next(iter(bruno.network._listener._guests.values())).transport
+    bruno_transport = next(iter(bruno.network._listener._incoming.values())).transport
     bruno_transport.pause_reading()
-    ada.network.check_all()
+    ada.network.check_connections()
     await ada.until(lambda: bool(ada.heard.ended))
     assert link.ended is not None and link.ended.reason == "no answer to a ping"
     bruno_transport.resume_reading()
-    await there.wait_over()
+    await there.wait_closed()
 
 
 async def test_unfinished_connections_are_bounded(make: PartyFactory, short: Limits) -> None:
-    ada = await make("ada", limits=replace(short, unfinished_per_network=3, handshake_seconds=60.0))
+    ada = await make("ada", limits=replace(short, max_handshakes_per_network=3, handshake_seconds=60.0))
     waiting = [await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context()) for _ in range(3)]
     with pytest.raises((ConnectionError, ssl.SSLError)):
         await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context())
@@ -314,7 +314,7 @@ async def test_unfinished_connections_are_bounded(make: PartyFactory, short: Lim
 async def test_strangers_have_only_so_many_places_and_near_people_always_one(
     make: PartyFactory, short: Limits
 ) -> None:
-    ada = await make("ada", limits=replace(short, strangers=2), near=False)
+    ada = await make("ada", limits=replace(short, max_strangers=2), near=False)
     names = ["bruno", "chiara", "dora"]
     parties = [await make(name) for name in names]
     await parties[0].dial(ada)

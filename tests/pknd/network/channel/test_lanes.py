@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from pknd.network.channel.errors import ConnectionClosed
-from pknd.network.channel.lanes import Lanes
+from pknd.network.channel.transfer_pool import TransferPool
 
 SECONDS = 10.0
 
@@ -40,16 +40,16 @@ class Held:
 
 
 @asynccontextmanager
-async def lanes(threads: int) -> AsyncIterator[Lanes]:
-    made = Lanes(threads, SECONDS)
+async def lanes(threads: int) -> AsyncIterator[TransferPool]:
+    made = TransferPool(threads, SECONDS)
     try:
         yield made
     finally:
         await made.close()
 
 
-def begun(made: Lanes, source: str, *transfers: Held) -> list[asyncio.Task[bool]]:
-    return [asyncio.ensure_future(made.run(source, one, at_once=1)) for one in transfers]
+def begun(made: TransferPool, source: str, *transfers: Held) -> list[asyncio.Task[bool]]:
+    return [asyncio.ensure_future(made.run(source, one, concurrency=1)) for one in transfers]
 
 
 async def test_the_next_transfer_of_a_source_begins_while_the_event_loop_is_busy() -> None:
@@ -92,7 +92,7 @@ async def test_who_is_cancelled_returns_when_the_thread_is_done() -> None:
 
 async def test_the_end_breaks_off_what_runs_and_lets_nothing_begin() -> None:
     running, waiting = Held(), Held()
-    made = Lanes(1, SECONDS)
+    made = TransferPool(1, SECONDS)
     tasks = begun(made, "ann", running, waiting)
     await asyncio.sleep(0)
     assert running.began.wait(SECONDS)
@@ -101,4 +101,4 @@ async def test_the_end_breaks_off_what_runs_and_lets_nothing_begin() -> None:
         ended = await asyncio.gather(*tasks, return_exceptions=True)
     assert all(isinstance(one, ConnectionClosed) for one in ended), ended
     with pytest.raises(ConnectionClosed):
-        await made.run("ann", Held(), at_once=1)
+        await made.run("ann", Held(), concurrency=1)

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from pkn_protocol.records.ids import DeviceId
 from pknd.network.channel.bounded_queue import BoundedQueue
-from pknd.network.channel.budgets import ArrivalBudgets, Bucket, Meter, network_of
+from pknd.network.channel.budgets import HandshakeBudgets, TokenBucket, TrafficMeter, network_of
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.tls import certificate_key, make_certificate, server_context
 from tests.support.party import Randomness, key_of
@@ -34,9 +34,9 @@ def test_addresses_are_counted_by_network(address: str, network: str) -> None:
 
 
 def test_a_flood_from_one_network_leaves_places_for_others() -> None:
-    budgets = ArrivalBudgets(Limits())
+    budgets = HandshakeBudgets(Limits())
     let_in = sum(budgets.enter(f"192.0.2.{n % 250}", 0.0) is None for n in range(1000))
-    assert let_in == Limits().unfinished_per_network
+    assert let_in == Limits().max_handshakes_per_network
     assert budgets.enter("198.51.100.1", 0.0) is None
     for _ in range(let_in):
         budgets.leave("192.0.2.1")
@@ -44,7 +44,7 @@ def test_a_flood_from_one_network_leaves_places_for_others() -> None:
 
 
 def test_connections_a_minute_are_bounded_and_come_back_with_time() -> None:
-    budgets = ArrivalBudgets(replace(Limits(), new_per_minute=60))
+    budgets = HandshakeBudgets(replace(Limits(), connections_per_minute=60))
 
     def comes_and_goes(now: float) -> bool:
         reason = budgets.enter("192.0.2.1", now)
@@ -59,7 +59,7 @@ def test_connections_a_minute_are_bounded_and_come_back_with_time() -> None:
 
 @pytest.mark.slow
 def test_a_flood_of_networks_is_forgotten_again() -> None:
-    budgets = ArrivalBudgets(Limits())
+    budgets = HandshakeBudgets(Limits())
     for number in range(10_000):
         address = f"10.{number // 250}.{number % 250}.1"
         assert budgets.enter(address, 0.0) is None
@@ -69,17 +69,17 @@ def test_a_flood_of_networks_is_forgotten_again() -> None:
 
 @given(st.lists(st.tuples(st.floats(0, 10), st.integers(0, 500)), max_size=40))
 def test_no_more_than_the_burst_and_the_rate_is_let_through(steps: list[tuple[float, int]]) -> None:
-    bucket, now, taken = Bucket(1000, 100, 0.0), 0.0, 0
+    bucket, now, taken = TokenBucket(1000, 100, 0.0), 0.0, 0
     for pause, cost in steps:
         now += pause
-        if bucket.allows(cost, now):
+        if bucket.try_consume(cost, now):
             taken += cost
         assert taken <= 1000 + 100 * now + 1e-6
 
 
 def test_what_is_over_budget_is_waited_for_at_the_rate() -> None:
     limits = replace(Limits(), peer_burst=1000, peer_rate=100, frame_cost=0)
-    meter = Meter(limits, 0.0)
+    meter = TrafficMeter(limits, 0.0)
     assert meter.charge(1000, 0.0) == 0
     assert meter.charge(50, 0.0) == pytest.approx(0.5)
     assert meter.charge(50, 1.0) == 0
@@ -87,14 +87,14 @@ def test_what_is_over_budget_is_waited_for_at_the_rate() -> None:
 
 def test_strangers_share_one_budget() -> None:
     limits = replace(Limits(), frame_cost=0)
-    shared = Bucket(100, 10, 0.0)
-    one, other = Meter(limits, 0.0, shared), Meter(limits, 0.0, shared)
+    shared = TokenBucket(100, 10, 0.0)
+    one, other = TrafficMeter(limits, 0.0, shared), TrafficMeter(limits, 0.0, shared)
     assert one.charge(100, 0.0) == 0
     assert other.charge(10, 0.0) == pytest.approx(1.0)
 
 
 async def test_a_full_mailbox_makes_the_sender_wait_and_an_ended_one_tells_why() -> None:
-    box: BoundedQueue[int] = BoundedQueue(10, most_bytes=100)
+    box: BoundedQueue[int] = BoundedQueue(10, max_bytes=100)
     await box.put(1, 500)
     waiting = asyncio.ensure_future(box.put(2, 1))
     await asyncio.sleep(0)
@@ -103,7 +103,7 @@ async def test_a_full_mailbox_makes_the_sender_wait_and_an_ended_one_tells_why()
     assert [await box.get(), await box.get(), await box.get()] == [0, 1, 2]
     reading = asyncio.ensure_future(box.get())
     await asyncio.sleep(0)
-    box.end(KeyError("over"))
+    box.close(KeyError("over"))
     with pytest.raises(KeyError):
         await reading
     with pytest.raises(KeyError):

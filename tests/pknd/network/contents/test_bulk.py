@@ -173,7 +173,7 @@ async def test_a_holder_that_failed_for_a_while_is_asked_again(
     monkeypatch.setattr(Schedule, "_give_up", lambda self, now: ())
     rules = Rules(per_source=1, first_window=1, most_failures=1)
     monkeypatch.setattr(download, "Schedule", partial(Schedule, rules))
-    monkeypatch.setattr(download, "_REJOIN_S", 0.0)
+    monkeypatch.setattr(download, "_REJOIN_INTERVAL_S", 0.0)
     has_failed, is_asked_again = asyncio.Event(), asyncio.Event()
     given = itertools.count()
 
@@ -238,10 +238,10 @@ async def test_a_source_that_lies_is_closed_and_the_others_bring_everything(tmp_
         await meet(cat.daemon, ben.daemon)
         link = cat.daemon.network.channel.connections[ben.env.keys.device]
         # Otherwise Ann may give everything before Ben is asked.
-        delay_chunks(ann, link.wait_over)
+        delay_chunks(ann, link.wait_closed)
         await arrived(cat, item)
         assert await whole(cat, item) == data
-        await link.wait_over()
+        await link.wait_closed()
         assert link.ended is not None and link.ended.is_violation
         assert ann.env.keys.device in cat.daemon.network.channel.connections
 
@@ -269,7 +269,7 @@ async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
 
         monkeypatch.setattr(block_provider, "get_block", noted)
         for cid in chunks[:3]:
-            assert await link.fetch_block(cid, most_bytes=MB) is None
+            assert await link.fetch_block(cid, max_bytes=MB) is None
         answer = await link.request(m.Have(tuple(chunks)), timeout_s=10)
         assert answer == m.Holds(bytes(len(chunks)))
         # The time that reading takes would tell that they are here.
@@ -321,7 +321,7 @@ async def test_blocks_that_are_being_stored_when_their_reader_leaves_stay(
         store = ben.env.store
         held = await store.read(lambda db: get(db, item))
         assert held is not None
-        async with ben.daemon.network.fetcher.following(held):
+        async with ben.daemon.network.fetcher.follow_download(held):
             await until("a group of blocks", lambda: bool(adopted))
         has_left.set()
         await settle()
@@ -331,7 +331,7 @@ async def test_blocks_that_are_being_stored_when_their_reader_leaves_stay(
 async def test_who_does_not_answer_does_not_hold_up_the_end(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(download, "_HAVE_S", 1000.0)
+    monkeypatch.setattr(download, "_HAVE_TIMEOUT_S", 1000.0)
     silent = Party("silent")
     asked = asyncio.Event()
 
@@ -383,13 +383,13 @@ async def test_a_reader_who_leaves_with_the_last_byte_leaves_a_content_that_is_c
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     has_left = asyncio.Event()
-    complete = MissingBlocks.note_complete
+    complete = MissingBlocks.try_mark_complete
 
     async def late(self: MissingBlocks) -> bool:
         await has_left.wait()
         return await complete(self)
 
-    monkeypatch.setattr(MissingBlocks, "note_complete", late)
+    monkeypatch.setattr(MissingBlocks, "try_mark_complete", late)
     data = content("the last byte", 3 * MB)
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
@@ -415,13 +415,13 @@ async def test_a_reader_who_comes_while_an_abandoned_fetch_closes_gets_the_conte
 
     monkeypatch.setattr(BlockWriter, "close", slow)
     # As when all blocks that it knows of so far are on their way to the disk.
-    monkeypatch.setattr(download.ContentDownload, "has_all", True)
+    monkeypatch.setattr(download.ContentDownload, "has_fetched_all", True)
     data = content("a seek")
     async with two(tmp_path) as (ann, ben):
         delay_chunks(ann, may_go_on.wait)
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
-        running = ben.daemon.network.fetcher._running
+        running = ben.daemon.network.fetcher._downloads
         try:
             first = asyncio.create_task(whole(ben, item))
             await until("the first reader", lambda: bool(running))
@@ -467,7 +467,7 @@ async def test_a_fetch_that_ends_while_the_disk_works_waits_for_it(
 async def test_a_block_that_two_have_brought_counts_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    came = download.ContentDownload._came
+    came = download.ContentDownload._on_block_received
 
     def twice(self: download.ContentDownload, link: Connection, arrival: ReceivedBlock, fetched: int) -> None:
         again = arrival
@@ -479,7 +479,7 @@ async def test_a_block_that_two_have_brought_counts_once(
         came(self, link, arrival, fetched)
         came(self, link, again, fetched)
 
-    monkeypatch.setattr(download.ContentDownload, "_came", twice)
+    monkeypatch.setattr(download.ContentDownload, "_on_block_received", twice)
     data = content("twice")
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
@@ -633,21 +633,21 @@ async def test_a_disk_that_fills_up_on_the_way_says_so_and_the_fetch_goes_on_onc
             room = os.statvfs(volume)
             ballast.write_bytes(bytes(max(0, room.f_bavail * room.f_frsize - 6 * MB)))
 
-        ben.daemon.network.fetcher._room = _Room(late)  # type: ignore[assignment]
+        ben.daemon.network.fetcher._retention = _Room(late)  # type: ignore[assignment]
         with pytest.raises(DomainError, match="no room"):
             await fetched(ben, item)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
         assert not ben.env.store.read_now(lambda db: is_complete(db, row))
         ballast.unlink()
-        ben.daemon.network.fetcher._room = ben.daemon.network.retention
+        ben.daemon.network.fetcher._retention = ben.daemon.network.retention
         assert await whole(ben, item) == data
 
 
 async def test_a_disk_that_spoils_whatever_it_gets_ends_the_fetch(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(missing_blocks, "_ANEW_S", 0.001)
-    complete = MissingBlocks.note_complete
+    monkeypatch.setattr(missing_blocks, "_RESCAN_DELAY_S", 0.001)
+    complete = MissingBlocks.try_mark_complete
     times = 0
 
     async def spoiled(self: MissingBlocks) -> bool:
@@ -656,7 +656,7 @@ async def test_a_disk_that_spoils_whatever_it_gets_ends_the_fetch(
         await self._env.store.write(lambda db: db.execute("UPDATE block SET data = x'00' WHERE place = 0"))
         return await complete(self)
 
-    monkeypatch.setattr(MissingBlocks, "note_complete", spoiled)
+    monkeypatch.setattr(MissingBlocks, "try_mark_complete", spoiled)
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, content("spoiled", 3 * MB)))
         await arrived(ben, item)

@@ -117,7 +117,7 @@ async def test_nobody_is_told_that_a_spoiled_block_is_to_be_had_here(
     note.write_text("sloe gin", encoding="utf-8")
     async with ann.running() as a, ben.running() as b:
         # Ben would soon fetch a short text unasked, and Ann would repair hers with his copy.
-        monkeypatch.setattr(b.network.fetcher, "_newly_wanted", lambda limits: asyncio.sleep(0, set[int]()))
+        monkeypatch.setattr(b.network.fetcher, "_find_new_rows", lambda limits: asyncio.sleep(0, set[int]()))
         item = await published(ann, note, "public")
         await meet(ben, ann, item)
         link, cid = a.network.channel.connections[ben.env.keys.device], payload_of(ann, item).cid

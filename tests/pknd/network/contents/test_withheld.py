@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.records.ids import Cid, raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.network.contents import withheld_texts
-from pknd.network.contents.withheld_texts import ROUNDS, WithheldTexts, gone_of
+from pknd.network.contents.withheld_texts import STRIKE_LIMIT, WithheldTexts, find_resolved_records
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.records.ingest import ingest
 from tests.support.people import NOW, Person
@@ -23,38 +23,38 @@ def record(number: int) -> Cid:
 
 def test_it_takes_several_answers_some_time_apart() -> None:
     asked = WithheldTexts(MINUTE)
-    for number in range(ROUNDS):
-        assert asked.records == {}
+    for number in range(STRIKE_LIMIT):
+        assert asked.demoted_records == {}
         for later in (0.0, 1.0, MINUTE - 1):
-            asked.absent(record(7), 70, number * MINUTE + later)
-    assert asked.records == {70: record(7)}
+            asked.record_absence(record(7), 70, number * MINUTE + later)
+    assert asked.demoted_records == {70: record(7)}
 
 
 def test_what_its_author_contradicts_is_withheld_at_once_and_until_it_comes() -> None:
     asked = WithheldTexts(MINUTE)
-    asked.contradicted(record(7), 70, 0.0)
-    before = asked.records
+    asked.record_contradiction(record(7), 70, 0.0)
+    before = asked.demoted_records
     asked.forget({record(8)})
-    assert asked.records is before == {70: record(7)}
+    assert asked.demoted_records is before == {70: record(7)}
     asked.forget({record(7)})
-    assert asked.records == {}
-    asked.absent(record(7), 70, MINUTE)
-    assert asked.records == {}
+    assert asked.demoted_records == {}
+    asked.record_absence(record(7), 70, MINUTE)
+    assert asked.demoted_records == {}
 
 
 def test_a_record_that_comes_back_in_another_row_leaves_the_old_one() -> None:
     asked = WithheldTexts(MINUTE)
-    asked.contradicted(record(7), 70, 0.0)
-    asked.contradicted(record(7), 71, 1.0)
-    assert asked.records == {71: record(7)}
+    asked.record_contradiction(record(7), 70, 0.0)
+    asked.record_contradiction(record(7), 71, 1.0)
+    assert asked.demoted_records == {71: record(7)}
 
 
 def test_a_row_that_was_given_to_another_record_is_that_ones() -> None:
     asked = WithheldTexts(MINUTE)
-    asked.contradicted(record(7), 70, 0.0)
-    asked.contradicted(record(8), 70, 1.0)
+    asked.record_contradiction(record(7), 70, 0.0)
+    asked.record_contradiction(record(8), 70, 1.0)
     asked.forget({record(7)})
-    assert asked.records == {70: record(8)}
+    assert asked.demoted_records == {70: record(8)}
 
 
 def test_where_there_is_no_room_only_what_was_not_asked_for_lately_makes_some(
@@ -63,21 +63,21 @@ def test_where_there_is_no_room_only_what_was_not_asked_for_lately_makes_some(
     monkeypatch.setattr(withheld_texts, "MAX_TRACKED_RECORDS", 3)
     asked = WithheldTexts(MINUTE)
     # More than there is room for, in turn: they do not push each other out before any has all its rounds.
-    for number in range(ROUNDS):
+    for number in range(STRIKE_LIMIT):
         for one in range(1, 6):
-            asked.absent(record(one), one, number * MINUTE)
-    assert asked.records == {one: record(one) for one in (1, 2, 3)}
+            asked.record_absence(record(one), one, number * MINUTE)
+    assert asked.demoted_records == {one: record(one) for one in (1, 2, 3)}
 
 
 def test_what_was_forgotten_for_want_of_room_begins_anew(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(withheld_texts, "MAX_TRACKED_RECORDS", 3)
     asked = WithheldTexts(MINUTE)
-    for number in range(ROUNDS - 1):
-        asked.absent(record(0), 9, number * MINUTE)
+    for number in range(STRIKE_LIMIT - 1):
+        asked.record_absence(record(0), 9, number * MINUTE)
     for one in range(1, 4):
-        asked.absent(record(one), one, ROUNDS * MINUTE + HOUR)
-    asked.absent(record(0), 9, ROUNDS * MINUTE + 3 * HOUR)
-    assert asked.records == {}
+        asked.record_absence(record(one), one, STRIKE_LIMIT * MINUTE + HOUR)
+    asked.record_absence(record(0), 9, STRIKE_LIMIT * MINUTE + 3 * HOUR)
+    assert asked.demoted_records == {}
 
 
 def test_rows_of_others_and_texts_that_came_are_forgotten(db: sqlite3.Connection, anna: Person) -> None:
@@ -88,4 +88,4 @@ def test_rows_of_others_and_texts_that_came_are_forgotten(db: sqlite3.Connection
         noted[ingest(db, note, now=NOW).rowid] = note.id
     _, came, gone = noted
     set_complete(db, came)
-    assert gone_of(db, {**noted, gone: record(7)}) == {noted[came], record(7)}
+    assert find_resolved_records(db, {**noted, gone: record(7)}) == {noted[came], record(7)}

@@ -69,7 +69,7 @@ async def test_a_leaver_hands_in_the_last_page_and_an_old_link_is_refused(tmp_pa
     await team.knock(carla := Inside("Carla", tmp_path))
     await visit(anna)
     async with awake(carla) as daemon:
-        [joining] = (await daemon.network.joins.joins()).joins
+        [joining] = (await daemon.network.joins.list_joins()).joins
         assert "no longer works" in (joining.ended or "")
         assert not await daemon.network.mailboxes.states()
 

@@ -10,7 +10,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
-from pknd.network.mailbox.places.folder import Folder
+from pknd.network.mailbox.places.folder import FolderPlace
 from tests.support.apart import OFFLINE, Apart, alerts, awake, visit
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, readable, write
@@ -30,7 +30,7 @@ async def with_unread_page(folder: Path) -> Apart:
     await visit(anna, bruno, anna)
     async with awake(bruno):
         await write(bruno, "Handover", CIRCLE)
-    with patch.object(Folder, "list", side_effect=OFFLINE):
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
         async with awake(anna) as daemon:
             await daemon.social.circles.remove(CIRCLE, BRUNO)
     return team
@@ -39,7 +39,7 @@ async def with_unread_page(folder: Path) -> Apart:
 async def test_a_stop_and_an_end_name_the_work_that_waits(tmp_path: Path) -> None:
     team = await with_unread_page(tmp_path)
     async with awake(anna := team.people[0]) as daemon:
-        assert (await daemon.network.mailboxes.off(CIRCLE)).undecided == HANDOVER
+        assert (await daemon.network.mailboxes.turn_off(CIRCLE)).undecided == HANDOVER
         await daemon.network.mailboxes.use(CIRCLE, str(team.drive))
         assert (await daemon.network.mailboxes.end(CIRCLE)).undecided == HANDOVER
         assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == HANDOVER
@@ -82,7 +82,7 @@ async def test_an_erased_page_beside_unread_work_is_told_until_that_is_accepted(
     async with awake(anna):
         codes = await page(anna, "# Codes\n\nThe door has 1234.\n")
     await visit(bruno, anna)
-    with patch.object(Folder, "list", side_effect=OFFLINE):
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
         async with awake(bruno):
             await change(bruno, codes, "door", "gate")
             await write(bruno, "Handover", CIRCLE)
@@ -107,7 +107,7 @@ async def test_a_removed_computers_unread_work_is_told_for_a_week(tmp_path: Path
     async with awake(laptop) as daemon:
         await daemon.network.mailboxes.use(CIRCLE, str(team.drive))
         await write(laptop, "On the train", CIRCLE)
-    with patch.object(Folder, "list", side_effect=OFFLINE):
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
         async with awake(anna) as daemon:
             await daemon.network.device_removal.remove_device(device, RemoveDeviceRequest(force=True))
     for expected in (["mailbox-dropped"], []):
@@ -127,7 +127,7 @@ async def test_a_halt_and_a_late_guest_show_after_a_start_without_the_storage(tm
     await team.knock(Inside("Carla", tmp_path))
     team.skip(hours=9 * 24)
     await visit(anna)
-    with patch.object(Folder, "list", side_effect=OFFLINE):
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
         for one, code in ((anna, "mailbox-guests"), (bruno, "mailbox-halted")):
             async with awake(one) as daemon:
                 assert await alerts(daemon) == [code]

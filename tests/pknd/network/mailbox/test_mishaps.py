@@ -13,8 +13,8 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.mailbox.files import FILE_BYTES, FileKind, name_of
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.folder import Folder
-from pknd.network.mailbox.places.webdav import WebDav
+from pknd.network.mailbox.places.folder import FolderPlace
+from pknd.network.mailbox.places.webdav import WebDavPlace
 from pknd.storage.keys.logins import Login, keep_login
 from tests.support.apart import OFFLINE, Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused
@@ -42,7 +42,9 @@ async def test_small_packs_are_merged_and_an_idle_round_is_one_listing(tmp_path:
         assert len(readable(bruno)) == 18
     assert len(team.files("pack")) == 3
     await visit(anna, bruno)
-    with patch.object(Folder, "_run", autospec=True, side_effect=Folder._run) as calls:
+    with patch.object(
+        FolderPlace, "_run_in_thread", autospec=True, side_effect=FolderPlace._run_in_thread
+    ) as calls:
         async with awake(anna):
             assert calls.call_count == 1
             await write(anna, "Diary", "private")
@@ -95,7 +97,8 @@ async def test_a_half_synced_file_stays_and_is_read_once_it_is_whole(tmp_path: P
     assert pack.exists()
     async with awake(bruno) as daemon:
         assert (
-            "mailbox-damaged" in await alerts(daemon) and pack.name in daemon.network.mailboxes.troubles()[0]
+            "mailbox-damaged" in await alerts(daemon)
+            and pack.name in daemon.network.mailboxes.list_problems()[0]
         )
         assert await daemon.network.deliveries.stage_in_teams() == "failing"
     team.skip(hours=25)
@@ -127,13 +130,13 @@ async def test_silent_full_and_gone_storage_each_give_one_alert(tmp_path: Path) 
     async with awake(anna) as daemon:
         assert await alerts(daemon) == ["mailbox-silent"]
         await write(anna, "Handbook", CIRCLE)
-    with patch.object(Folder, "write", side_effect=place.full("drive")):
+    with patch.object(FolderPlace, "write", side_effect=place.full_error("drive")):
         async with awake(bruno) as daemon:
             assert readable(bruno) == {"Handbook"}
             await write(bruno, "Wifi", CIRCLE)
             [alert] = await daemon.network.mailboxes.alerts()
             assert alert.text == 'the mailbox of aero does not work: the storage "drive" is full'
-    shutil.rmtree(team.drive / place.ROOT)
+    shutil.rmtree(team.drive / place.ROOT_FOLDER)
     async with awake(bruno) as daemon:
         assert await alerts(daemon) == ["mailbox-failing"] and not any(team.drive.iterdir())
         (wrong := tmp_path / "wrong").mkdir()
@@ -171,14 +174,14 @@ async def test_placeholders_count_against_the_mailbox_over_a_restart(tmp_path: P
     placeholder.rename(pack)
     async with awake(bruno) as daemon:
         assert readable(bruno) == {"Handbook"} and await daemon.network.deliveries.stage_in_teams() == "safe"
-        with patch.object(Folder, "read", return_value=None):
+        with patch.object(FolderPlace, "read", return_value=None):
             await refused(daemon.network.mailboxes.use(CIRCLE, str(team.drive)), "unreachable")
 
 
 async def test_a_wrong_password_is_tried_twice_and_then_after_hours(tmp_path: Path) -> None:
     team = Apart(tmp_path, "Anna")
     [anna] = await team.found()
-    with patch.object(Folder, "list", side_effect=place.denied("drive", is_login=True)) as logins:
+    with patch.object(FolderPlace, "list", side_effect=place.denied_error("drive", is_login=True)) as logins:
         for expected in (2, 2, 3):
             await visit(anna, seconds=200)
             assert logins.call_count == expected
@@ -205,7 +208,7 @@ async def test_teams_on_one_server_share_the_tries_and_the_new_password(tmp_path
             states = await daemon.network.mailboxes.states()
         for one in states:
             keep_login(next(tmp_path.rglob("*.login")).parent, one.address or "", Login(USER, "outdated"))
-        with patch.object(WebDav, "list", autospec=True, side_effect=WebDav.list) as logins:
+        with patch.object(WebDavPlace, "list", autospec=True, side_effect=WebDavPlace.list) as logins:
             for _ in range(2):
                 async with awake(anna) as daemon:
                     await daemon.network.mailboxes.flush()
@@ -221,7 +224,7 @@ async def test_an_account_that_may_only_read_goes_on_reading(tmp_path: Path) -> 
     for title in ("Handbook", "Rota"):
         async with awake(anna):
             await write(anna, title, CIRCLE)
-        with patch.object(Folder, "write", side_effect=place.denied("drive", is_login=True)):
+        with patch.object(FolderPlace, "write", side_effect=place.denied_error("drive", is_login=True)):
             async with awake(bruno) as daemon:
                 await settle(200)
                 assert title in readable(bruno) and await alerts(daemon) == ["mailbox-failing"]
@@ -231,7 +234,7 @@ async def test_a_file_above_the_limit_says_why_it_stays(tmp_path: Path) -> None:
     [anna] = await Apart(tmp_path, "Anna").found()
     with patch("pkn_protocol.mailbox.parts.LARGEST_BYTES", 1_099_999):
         async with awake(anna) as daemon:
-            written = await daemon.network.deliveries.of_record(await publish_file(anna, 1_100_000))
+            written = await daemon.network.deliveries.status_of_record(await publish_file(anna, 1_100_000))
             assert (
                 written
                 and written.stage == "local"
@@ -242,15 +245,15 @@ async def test_a_file_above_the_limit_says_why_it_stays(tmp_path: Path) -> None:
 
 
 async def test_an_upload_limit_holds_back_only_larger_items_and_names_them(tmp_path: Path) -> None:
-    team, upload = Apart(tmp_path, "Anna", "Bruno"), Folder.write
+    team, upload = Apart(tmp_path, "Anna", "Bruno"), FolderPlace.write
     anna, bruno = await team.found()
 
-    async def limited(folder: Folder, name: str, data: bytes) -> None:
+    async def limited(folder: FolderPlace, name: str, data: bytes) -> None:
         if len(data) > 1 << 20:
-            raise place.PlaceError(place.Failure.TOO_LARGE, "too large")
+            raise place.PlaceError(place.PlaceFailure.TOO_LARGE, "too large")
         await upload(folder, name, data)
 
-    with patch.object(Folder, "write", limited):
+    with patch.object(FolderPlace, "write", limited):
         async with awake(anna):
             for size in (1_100_000, 1_048_400, 899_000, 400_000):
                 await publish_file(anna, size)
@@ -262,7 +265,7 @@ async def test_an_upload_limit_holds_back_only_larger_items_and_names_them(tmp_p
             assert shown.count("only over a connection") == 2 and "scan-1100000" in shown
             [group] = await daemon.network.deliveries.undelivered()
             assert (group.stage, group.files) == ("local", 2) and "upload" in str(group.reason)
-    with patch.object(Folder, "list", side_effect=OFFLINE):
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
         async with awake(anna) as daemon:
             assert await alerts(daemon) == ["mailbox-too-large"]
     await visit(anna)
@@ -274,7 +277,7 @@ async def test_a_private_note_says_that_no_mailbox_takes_it_to_the_other_machine
     [anna] = await Apart(tmp_path, "Anna").found()
     async with awake(anna) as daemon:
         diary = await write(anna, "Diary", "private")
-        assert await daemon.network.deliveries.of_record(diary) is None
+        assert await daemon.network.deliveries.status_of_record(diary) is None
         await join(another_machine(anna), anna)
         await settle()
-        assert "needs a connection" in str(await daemon.network.deliveries.of_record(diary))
+        assert "needs a connection" in str(await daemon.network.deliveries.status_of_record(diary))

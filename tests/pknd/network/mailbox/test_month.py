@@ -21,7 +21,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
 from pknd.network.mailbox.places.addresses import check_address, open_place
 from pknd.network.mailbox.places.place import Place
-from pknd.network.mailbox.places.server import Reply, Server
+from pknd.network.mailbox.places.server import Reply, ServerClient
 from pknd.storage.config.settings import build
 from tests.support.apart import alerts, awake, publish_file
 from tests.support.authoring import refused, text_of
@@ -103,7 +103,7 @@ class Month:
     ]
 )
 def month(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Month]:
-    drive, send = tmp_path / "drive", Server.request
+    drive, send = tmp_path / "drive", ServerClient.request
 
     async def counted(*arguments: Any, **named: Any) -> Reply:
         with as_work():
@@ -116,7 +116,7 @@ def month(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mo
         with synced(tmp_path / "syncthing", copies := [drive / one for one in NAMES]) as carry:
             yield Month(tmp_path, copies, carry)
     else:
-        monkeypatch.setattr(Server, "request", counted)
+        monkeypatch.setattr(ServerClient, "request", counted)
         with {"rclone": rclone_webdav, "weed": seaweed_s3}[request.param](drive) as address:
             yield Month(tmp_path, [address] * 3)
 
@@ -164,7 +164,7 @@ async def work(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook:
     """Carlotta edits without the storage, while Bernhard edits the same page."""
     async with month.day(4, carla) as daemon:
         assert readable(carla) == {"Handbook"}
-        await daemon.network.mailboxes.off(CIRCLE)
+        await daemon.network.mailboxes.turn_off(CIRCLE)
         await change(carla, handbook, "cellar", "hangar")
     async with month.day(5, ben) as daemon:
         assert readable(ben) == {"Handbook", "Salaries"} and await text_of(daemon, handbook) == HANDBOOK

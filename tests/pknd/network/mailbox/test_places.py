@@ -18,7 +18,7 @@ from yarl import URL
 
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.places.addresses import check_address, open_place
-from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.places.s3 import sign_request
 from pknd.storage.keys.logins import Login, keep_login, read_login
 from tests.support.disk import small_volume
@@ -38,7 +38,7 @@ async def opened(text, tmp_path, *, hours_off=0, proxy="off", intranet=()):
         await place.close()
 
 
-async def failure_of(call) -> Failure:
+async def failure_of(call) -> PlaceFailure:
     with pytest.raises(PlaceError) as caught:
         await call
     assert PASSWORD not in caught.value.line()
@@ -61,7 +61,7 @@ def plain_folder(folder):
 async def test_a_storage_keeps_lists_and_deletes_files(tmp_path, storage, count):
     with storage(tmp_path / "drive") as address:
         async with opened(address, tmp_path, hours_off=3) as place:
-            assert await failure_of(place.list()) is Failure.GONE
+            assert await failure_of(place.list()) is PlaceFailure.GONE
             await place.create()
             await place.create()
             large = os.urandom(3_000_000)
@@ -77,7 +77,7 @@ async def test_a_storage_keeps_lists_and_deletes_files(tmp_path, storage, count)
             assert await place.read("2.pkn", 10) is None
         if PASSWORD in address:
             async with opened(address.replace(PASSWORD, "wrong"), tmp_path) as place:
-                assert await failure_of(place.list()) is Failure.LOGIN
+                assert await failure_of(place.list()) is PlaceFailure.LOGIN
 
 
 @pytest.mark.needs("posix")
@@ -100,10 +100,12 @@ async def test_a_shared_folder_stays_shared_and_leads_nowhere_else(tmp_path):
         await place.write("link.pkn", b"theirs")
         assert secret.read_text() == "mine"
         shutil.rmtree(root)
-        assert await failure_of(place.write("b.pkn", b"b")) is Failure.GONE
+        assert await failure_of(place.write("b.pkn", b"b")) is PlaceFailure.GONE
         assert not root.exists()
         root.symlink_to(tmp_path)
-        assert {await failure_of(one) for one in (place.list(), place.delete("secret"))} == {Failure.DENIED}
+        assert {await failure_of(one) for one in (place.list(), place.delete("secret"))} == {
+            PlaceFailure.DENIED
+        }
 
 
 @pytest.mark.needs("namespaces")
@@ -111,7 +113,7 @@ async def test_a_full_folder_says_so_and_keeps_no_half_file(tmp_path):
     with small_volume(tmp_path, 1) as volume:
         async with opened(volume, tmp_path) as place:
             await place.create()
-            assert await failure_of(place.write("a.pkn", bytes(2_000_000))) is Failure.FULL
+            assert await failure_of(place.write("a.pkn", bytes(2_000_000))) is PlaceFailure.FULL
         assert [path.name for path in (volume / "pkn-mailbox").iterdir()] == [".pknignore"]
 
 
@@ -152,13 +154,13 @@ async def test_a_throttled_listing_waits_and_follows_its_pages(tmp_path):
 @pytest.mark.parametrize(
     ("scheme", "answer", "kind", "asked"),
     [
-        ("http", (429, {"Retry-After": "900"}, ""), Failure.UNREACHABLE, 1),
-        ("http", (200, {}, "<html><p>Welcome to our hotel</p></html>"), Failure.UNREACHABLE, 2),
-        ("http", (207, {}, listing("a")[:-5]), Failure.UNREACHABLE, 2),
-        ("http", (207, {}, listing("", "<status>HTTP/1.1 507 Cut</status>")), Failure.UNREACHABLE, 2),
-        ("http", (507, {}, ""), Failure.FULL, 2),
-        ("s3+http", (200, {}, ""), Failure.UNREACHABLE, 2),
-        ("s3+http", (403, {}, "<Error><Code>QuotaExceeded</Code></Error>"), Failure.FULL, 2),
+        ("http", (429, {"Retry-After": "900"}, ""), PlaceFailure.UNREACHABLE, 1),
+        ("http", (200, {}, "<html><p>Welcome to our hotel</p></html>"), PlaceFailure.UNREACHABLE, 2),
+        ("http", (207, {}, listing("a")[:-5]), PlaceFailure.UNREACHABLE, 2),
+        ("http", (207, {}, listing("", "<status>HTTP/1.1 507 Cut</status>")), PlaceFailure.UNREACHABLE, 2),
+        ("http", (507, {}, ""), PlaceFailure.FULL, 2),
+        ("s3+http", (200, {}, ""), PlaceFailure.UNREACHABLE, 2),
+        ("s3+http", (403, {}, "<Error><Code>QuotaExceeded</Code></Error>"), PlaceFailure.FULL, 2),
     ],
 )
 async def test_a_bad_answer_is_never_an_empty_mailbox(tmp_path, scheme, answer, kind, asked):
@@ -178,7 +180,7 @@ async def test_webdav_changes_to_digests_and_keeps_its_password_from_other_serve
         opened(f"http://{host}", tmp_path) as place,
     ):
         assert await place.read("a", 9) == b"a" and requests[2].headers["Authorization"].startswith("Digest")
-        assert await failure_of(place.read("b", 9)) is Failure.UNREACHABLE and not strayed
+        assert await failure_of(place.read("b", 9)) is PlaceFailure.UNREACHABLE and not strayed
 
 
 @pytest.fixture

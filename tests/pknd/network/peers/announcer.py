@@ -14,7 +14,7 @@ async def main(device: DeviceId, port: int) -> None:
     discovery = LocalDiscovery(
         device,
         random_bytes=lambda size: blake2b(device, digest_size=size).digest(),
-        found=lambda found: print("found", found.blinded.hex(), flush=True),
+        on_found=lambda found: print("found", found.blinded_id.hex(), flush=True),
     )
     await discovery.start("127.0.0.1", port)
     print("announced", flush=True)

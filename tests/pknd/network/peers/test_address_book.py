@@ -42,15 +42,15 @@ def lived(story: str) -> AddressBook:
     for event, _, hosts in (step.partition(" ") for step in story.split(", ")):
         addresses = tuple((host, 7867) for host in hosts)
         if event == "mdns":
-            book.announce(addresses)
+            book.add_announced(addresses)
         elif event == "public":
             book.set_public(next(iter(addresses), None))
         elif event in FAILURES:
-            book.note_failure(addresses[0], DialFailure(FAILURES[event], event), next(clock))
+            book.record_failure(addresses[0], DialFailure(FAILURES[event], event), next(clock))
         elif event == "met":
             for address in addresses:
                 book.add([AddressEntry(address, "inbound")])
-                book.note_success(address, next(clock))
+                book.record_success(address, next(clock))
         else:
             book.add(AddressEntry(address, event) for address in addresses)
     return book
@@ -58,12 +58,12 @@ def lived(story: str) -> AddressBook:
 
 @pytest.mark.parametrize(("story", "order"), STORIES.values(), ids=STORIES)
 def test_the_order_of_dials(story: str, order: str) -> None:
-    assert "".join(host for host, _ in lived(story).to_dial()) == order
+    assert "".join(host for host, _ in lived(story).addresses_to_dial()) == order
 
 
 def test_an_address_keeps_its_origin_its_last_success_and_its_last_error() -> None:
     [entry] = lived("invitation a, met a, other a, silent a, mdns a").entries
-    assert (entry.origin, entry.worked, entry.failed) == ("invitation", 1, 3)
+    assert (entry.origin, entry.last_success, entry.last_failure) == ("invitation", 1, 3)
     assert entry.failure and entry.failure.problem == "silent"
 
 

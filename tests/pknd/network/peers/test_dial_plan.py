@@ -19,25 +19,25 @@ from hypothesis import strategies as st
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, ViewLimits
 from pkn_protocol.records.ids import DeviceId
-from pknd.network.channel.dial import Turn
+from pknd.network.channel.dial import AwaitTurn
 from pknd.network.peers.address_book import Address, AddressEntry
 from pknd.network.peers.dial_outcome import (
-    FIRST_SECONDS,
+    FIRST_BACKOFF_SECONDS,
     MAX_BACKOFF_SECONDS,
     DialOutcome,
-    delay_seconds,
+    backoff_seconds,
     is_refusal,
     outcome_of,
 )
 from pknd.network.peers.dial_plan import (
-    DIALS_AT_ONCE,
-    REFUSED_SECONDS,
-    SHORT_SECONDS,
+    MAX_CONCURRENT_DIALS,
+    REFUSAL_BACKOFF_SECONDS,
+    SHORT_CONNECTION_SECONDS,
     DialPlan,
 )
-from pknd.network.peers.dialer import GUEST_SECONDS, Dialer
+from pknd.network.peers.dialer import GUEST_GRACE_SECONDS, Dialer
 from pknd.network.peers.discovery_timer import DiscoveryTimer
-from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
+from pknd.network.peers.mdns import SERVICE_TYPE, FoundInstance, blinded_id
 from tests.support.settling import settle
 
 ME, ADA, BRUNO = (DeviceId(bytes([n]) * 32) for n in (1, 2, 3))
@@ -59,21 +59,21 @@ def plan() -> DialPlan:
 
 @given(st.integers(0, 1000), st.floats(0, 1))
 def test_waits_grow_to_a_limit_and_are_never_nothing(failures: int, chance: float) -> None:
-    wait = delay_seconds(failures, chance)
-    assert FIRST_SECONDS / 2 <= wait <= MAX_BACKOFF_SECONDS
-    assert delay_seconds(failures + 1, chance) >= wait
+    wait = backoff_seconds(failures, chance)
+    assert FIRST_BACKOFF_SECONDS / 2 <= wait <= MAX_BACKOFF_SECONDS
+    assert backoff_seconds(failures + 1, chance) >= wait
 
 
 def test_a_peer_is_dialled_once_at_a_time_and_later_each_time() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "mdns", 0.0)
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
     waits = []
     now = 0.0
     for _ in range(5):
-        (dial,) = plans.begin(now, nobody)
-        assert plans.begin(now, nobody) == []
-        plans.finished(dial, DialOutcome.FAILED, now)
-        due = plans.next_due(nobody)
+        (dial,) = plans.begin_dials(now, nobody)
+        assert plans.begin_dials(now, nobody) == []
+        plans.on_dial_finished(dial, DialOutcome.FAILED, now)
+        due = plans.next_due_time(nobody)
         assert due is not None
         waits.append(due - now)
         now = due
@@ -82,23 +82,23 @@ def test_a_peer_is_dialled_once_at_a_time_and_later_each_time() -> None:
 
 def test_connected_peers_are_left_alone_and_dialled_again_when_lost() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "mdns", 0.0)
-    assert plans.begin(5.0, lambda device: True) == []
-    assert plans.next_due(lambda device: True) is None
-    plans.lost(ADA, 5.0)
-    assert plans.begin(5.0, nobody) == []
-    assert [dial.expected for dial in plans.begin(6.0, nobody)] == [ADA]
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
+    assert plans.begin_dials(5.0, lambda device: True) == []
+    assert plans.next_due_time(lambda device: True) is None
+    plans.on_disconnected(ADA, 5.0)
+    assert plans.begin_dials(5.0, nobody) == []
+    assert [dial.expected_device for dial in plans.begin_dials(6.0, nobody)] == [ADA]
 
 
 def test_one_address_is_not_dialled_for_two_targets_at_once() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "manual", 0.0)
-    plans.instance("x", None, [HERE], 0.0)
-    (dial,) = plans.begin(0.0, nobody)
-    assert plans.begin(0.5, nobody) == []
-    plans.finished(dial, DialOutcome.CONNECTED, 0.5, device=ADA)
-    plans.recognised("x", ADA, 0.5)
-    assert plans.begin(9.0, lambda device: device == ADA) == []
+    plans.add_addresses(ADA, at(HERE), "manual", 0.0)
+    plans.on_announcement("x", None, [HERE], 0.0)
+    (dial,) = plans.begin_dials(0.0, nobody)
+    assert plans.begin_dials(0.5, nobody) == []
+    plans.on_dial_finished(dial, DialOutcome.CONNECTED, 0.5, device=ADA)
+    plans.identify_instance("x", ADA, 0.5)
+    assert plans.begin_dials(9.0, lambda device: device == ADA) == []
 
 
 @pytest.mark.parametrize(
@@ -112,73 +112,73 @@ def test_one_address_is_not_dialled_for_two_targets_at_once() -> None:
 )
 def test_an_announcement_with_old_addresses_ends_the_pause_unless_the_peer_refused(outcome, name, due):
     plans = plan()
-    plans.instance("before", ADA, [HERE], -1000.0)
+    plans.on_announcement("before", ADA, [HERE], -1000.0)
     for now in range(-1000, 1001, 200):
-        plans.finished(plans.begin(now, nobody)[0], outcome, now)
-    plans.instance(name, ADA, [HERE], 1001.0)
-    assert plans.next_due(nobody) == due
+        plans.on_dial_finished(plans.begin_dials(now, nobody)[0], outcome, now)
+    plans.on_announcement(name, ADA, [HERE], 1001.0)
+    assert plans.next_due_time(nobody) == due
 
 
 def test_absent_colleagues_do_not_hold_up_one_who_announces_herself() -> None:
     plans = plan()
     for device, address in many(50).items():
-        plans.add(device, at(address), "manual", 0.0)
-    assert len(plans.begin(0.0, nobody)) == DIALS_AT_ONCE
-    assert plans.next_due(nobody) is None
-    plans.instance("x", ADA, [HERE], 1.0)
-    assert [dial.key for dial in plans.begin(1.0, nobody)] == [ADA]
+        plans.add_addresses(device, at(address), "manual", 0.0)
+    assert len(plans.begin_dials(0.0, nobody)) == MAX_CONCURRENT_DIALS
+    assert plans.next_due_time(nobody) is None
+    plans.on_announcement("x", ADA, [HERE], 1.0)
+    assert [dial.key for dial in plans.begin_dials(1.0, nobody)] == [ADA]
 
 
 def test_a_waiting_user_has_a_few_devices_dialled_early_and_the_server_among_them() -> None:
     plans = plan()
     for device, address in many(7).items():
-        plans.add(device, at(address), "mdns", 0.0)
-    plans.add(ADA, [AddressEntry(HERE, "public")], "mdns", 0.0)
-    for dial in plans.begin(0.0, nobody):
-        plans.finished(dial, DialOutcome.FAILED, 0.0)
+        plans.add_addresses(device, at(address), "mdns", 0.0)
+    plans.add_addresses(ADA, [AddressEntry(HERE, "public")], "mdns", 0.0)
+    for dial in plans.begin_dials(0.0, nobody):
+        plans.on_dial_finished(dial, DialOutcome.FAILED, 0.0)
     plans.retry_now(lambda device: True, 0.1)
-    early = [dial.key for dial in plans.begin(0.1, nobody)]
+    early = [dial.key for dial in plans.begin_dials(0.1, nobody)]
     assert len(early) == 4 and ADA in early
 
 
 def test_who_refuses_is_not_asked_again_soon() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "mdns", 0.0)
-    (dial,) = plans.begin(0.0, nobody)
-    plans.finished(dial, DialOutcome.REFUSED, 0.0)
-    assert plans.next_due(nobody) == REFUSED_SECONDS / 2
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
+    (dial,) = plans.begin_dials(0.0, nobody)
+    plans.on_dial_finished(dial, DialOutcome.REFUSED, 0.0)
+    assert plans.next_due_time(nobody) == REFUSAL_BACKOFF_SECONDS / 2
 
 
 def test_a_new_network_lets_everybody_be_tried_at_once() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "mdns", 0.0)
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
     for now in (0.0, 1.0, 3.0):
-        (dial,) = plans.begin(now, nobody)
-        plans.finished(dial, DialOutcome.FAILED, now)
+        (dial,) = plans.begin_dials(now, nobody)
+        plans.on_dial_finished(dial, DialOutcome.FAILED, now)
     plans.retry_all(4.0)
-    assert len(plans.begin(4.0, nobody)) == 1
+    assert len(plans.begin_dials(4.0, nobody)) == 1
 
 
 def test_new_addresses_of_a_peer_that_failed_are_tried_at_once_and_first() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "manual", 0.0)
+    plans.add_addresses(ADA, at(HERE), "manual", 0.0)
     for now in (0.0, 1.0, 3.0):
-        (dial,) = plans.begin(now, nobody)
-        plans.finished(dial, DialOutcome.FAILED, now)
-    plans.instance("x", ADA, [THERE], 3.5)
-    assert plans.begin(3.5, nobody)[0].addresses == (THERE, HERE)
+        (dial,) = plans.begin_dials(now, nobody)
+        plans.on_dial_finished(dial, DialOutcome.FAILED, now)
+    plans.on_announcement("x", ADA, [THERE], 3.5)
+    assert plans.begin_dials(3.5, nobody)[0].addresses == (THERE, HERE)
 
 
 def test_an_instance_that_says_goodbye_is_not_dialled_any_more() -> None:
     plans = plan()
-    plans.instance("x", None, [HERE], 0.0)
-    plans.instance("y", None, [THERE], 0.0)
-    x, y = plans.begin(0.0, nobody)
-    plans.gone("x")
-    plans.finished(x, DialOutcome.FAILED, 0.0)
-    plans.finished(y, DialOutcome.FAILED, 0.0)
-    plans.gone("y")
-    assert plans.next_due(nobody) is None
+    plans.on_announcement("x", None, [HERE], 0.0)
+    plans.on_announcement("y", None, [THERE], 0.0)
+    x, y = plans.begin_dials(0.0, nobody)
+    plans.forget_instance("x")
+    plans.on_dial_finished(x, DialOutcome.FAILED, 0.0)
+    plans.on_dial_finished(y, DialOutcome.FAILED, 0.0)
+    plans.forget_instance("y")
+    assert plans.next_due_time(nobody) is None
 
 
 @pytest.fixture
@@ -189,27 +189,29 @@ def most_targets(monkeypatch: pytest.MonkeyPatch) -> int:
 
 def test_a_flood_of_instances_costs_a_bounded_amount_and_no_peer_that_was_met(most_targets: int) -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "manual", 0.0)
+    plans.add_addresses(ADA, at(HERE), "manual", 0.0)
     for number in range(most_targets * 2):
-        plans.instance(f"flood {number}", None, [(f"10.0.{number % 250}.{number // 250}", 1)], 0.0)
+        plans.on_announcement(f"flood {number}", None, [(f"10.0.{number % 250}.{number // 250}", 1)], 0.0)
     assert len(plans.targets) == most_targets and ADA in plans.targets
-    assert len(plans.begin(1.0, nobody)) == DIALS_AT_ONCE
+    assert len(plans.begin_dials(1.0, nobody)) == MAX_CONCURRENT_DIALS
 
 
 def test_a_flood_of_strangers_who_dial_us_takes_nobodys_place(most_targets: int) -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "manual", 0.0)
-    plans.instance("near", None, [THERE], 0.0)
+    plans.add_addresses(ADA, at(HERE), "manual", 0.0)
+    plans.on_announcement("near", None, [THERE], 0.0)
     for number in range(most_targets * 2):
-        plans.add(DeviceId(number.to_bytes(32, "big")), at((f"10.0.0.{number % 250}", 1)), "inbound", 0.0)
+        plans.add_addresses(
+            DeviceId(number.to_bytes(32, "big")), at((f"10.0.0.{number % 250}", 1)), "inbound", 0.0
+        )
     assert len(plans.targets) == most_targets and {ADA, "near"} <= plans.targets.keys()
 
 
 def test_a_flood_does_not_push_out_a_given_address(most_targets: int) -> None:
     plans = plan()
-    plans.add(ADA, [AddressEntry(HERE, "invitation")], "inbound", 0.0)
+    plans.add_addresses(ADA, [AddressEntry(HERE, "invitation")], "inbound", 0.0)
     for number in range(most_targets * 2):
-        plans.instance(f"flood {number}", None, [THERE], 0.0)
+        plans.on_announcement(f"flood {number}", None, [THERE], 0.0)
     assert len(plans.targets) == most_targets and ADA in plans.targets
 
 
@@ -231,17 +233,17 @@ def test_a_neighbour_is_blocked_only_if_she_is_heard_after_a_failed_dial(
     story: str, is_blocked: bool
 ) -> None:
     plans, name = plan(), "first"
-    plans.add(ADA, at(HERE), "mdns", 0.0)
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
     for step, event in enumerate(story.split()):
         now = 1000.0 * step
         if event == "failed":
-            plans.finished(plans.begin(now, nobody)[0], DialOutcome.FAILED, now)
+            plans.on_dial_finished(plans.begin_dials(now, nobody)[0], DialOutcome.FAILED, now)
         elif event == "left":
-            plans.gone(name)
+            plans.forget_instance(name)
         elif event == "lost":
-            plans.lost(ADA, now)
+            plans.on_disconnected(ADA, now)
         else:
-            plans.instance(name := "second" if event == "woke" else name, ADA, [HERE], now)
+            plans.on_announcement(name := "second" if event == "woke" else name, ADA, [HERE], now)
     assert plans.targets[ADA].is_blocked == is_blocked
 
 
@@ -266,14 +268,14 @@ class Scripted:
     async def drop(self, device: DeviceId, reason: str) -> None:
         self.connected.discard(device)
 
-    def check(self, device: DeviceId) -> None:
+    def check_connection(self, device: DeviceId) -> None:
         pass
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None, turn: Turn) -> Any:
+    async def dial(self, host: str, port: int, *, expected: DeviceId | None, await_turn: AwaitTurn) -> Any:
         self.dialled[(host, port)] += 1
         if host == SILENT:
             await asyncio.Event().wait()
-        await turn()
+        await await_turn()
         if self.gate is not None:
             await self.gate()
         answer = self.devices.get((host, port), ConnectionRefusedError("connection refused"))
@@ -292,13 +294,13 @@ def dialer(connections: Scripted, known: list[DeviceId], limits: ViewLimits | No
         connections,
         clock=asyncio.get_running_loop().time,
         random=lambda: 0.0,
-        known=lambda: known + sorted(connections.connected),
+        known_devices=lambda: known + sorted(connections.connected),
         limits=limits,
     )
 
 
 def found(device: DeviceId, address: Address, name: str = "0123456789abcdef") -> FoundInstance:
-    return FoundInstance(f"{name}.{SERVICE}", (address[0],), address[1], blinded_id(device, name))
+    return FoundInstance(f"{name}.{SERVICE_TYPE}", (address[0],), address[1], blinded_id(device, name))
 
 
 async def run(dialling: Dialer) -> None:
@@ -313,9 +315,9 @@ async def run(dialling: Dialer) -> None:
 async def test_a_peer_found_and_remembered_is_dialled_once() -> None:
     connections = Scripted({HERE: ADA})
     dialling = dialer(connections, [ADA])
-    dialling.remember(ADA, (HERE,), "manual")
-    dialling.seen(found(ADA, HERE))
-    dialling.seen(found(ADA, HERE, "fedcba9876543210"))
+    dialling.add_addresses(ADA, (HERE,), "manual")
+    dialling.on_announcement(found(ADA, HERE))
+    dialling.on_announcement(found(ADA, HERE, "fedcba9876543210"))
     await run(dialling)
     assert ADA in connections.connected
     assert connections.dialled == {HERE: 1}
@@ -326,11 +328,11 @@ async def test_a_peer_found_and_remembered_is_dialled_once() -> None:
 async def test_waiting_for_devices_includes_dials_that_have_not_begun(limits: ViewLimits | None) -> None:
     connections = Scripted({HERE: ADA})
     dialling = dialer(connections, [ADA, BRUNO], limits)
-    dialling.remember(ADA, (HERE,), "manual")
-    dialling.remember(BRUNO, (THERE,), "manual")
+    dialling.add_addresses(ADA, (HERE,), "manual")
+    dialling.add_addresses(BRUNO, (THERE,), "manual")
 
     async def reached() -> set[DeviceId]:
-        await dialling.dials_ended([ME, ADA, BRUNO])
+        await dialling.wait_for_dials([ME, ADA, BRUNO])
         return set(connections.connected)
 
     for _ in ("at the start", "after a lost connection"):
@@ -338,16 +340,16 @@ async def test_waiting_for_devices_includes_dials_that_have_not_begun(limits: Vi
         await run(dialling)
         assert waiting.result() == {ADA}
         connections.connected.clear()
-        dialling.lost(ADA)
+        dialling.on_disconnected(ADA)
 
 
 async def test_a_stranger_found_is_dialled_and_recognised_from_then_on() -> None:
     connections = Scripted({HERE: ADA})
     dialling = dialer(connections, [])
-    dialling.seen(found(ADA, HERE))
+    dialling.on_announcement(found(ADA, HERE))
     await run(dialling)
     assert ADA in connections.connected
-    dialling.seen(found(ADA, THERE))
+    dialling.on_announcement(found(ADA, THERE))
     await run(dialling)
     assert connections.dialled == {HERE: 1}
 
@@ -358,18 +360,18 @@ async def test_repeated_announcements_are_not_compared_with_all_known_devices() 
     announcements = [found(ADA, HERE), found(BRUNO, THERE, "fedcba9876543210")]
     with patch("pknd.network.peers.dialer.blinded_id", wraps=blinded_id) as hashed:
         for announcement in announcements * 20:
-            dialling.seen(announcement)
+            dialling.on_announcement(announcement)
         await run(dialling)
     assert hashed.call_count < 3 * len(known)
     known.append(BRUNO)
-    dialling.seen(announcements[1])
-    assert dialling.book(BRUNO).to_dial() == (THERE,)
+    dialling.on_announcement(announcements[1])
+    assert dialling.address_book(BRUNO).addresses_to_dial() == (THERE,)
 
 
 async def test_who_dialled_us_is_not_dialled_back() -> None:
     connections = Scripted({HERE: ADA}, connected={ADA})
     dialling = dialer(connections, [])
-    dialling.seen(found(ADA, HERE))
+    dialling.on_announcement(found(ADA, HERE))
     await run(dialling)
     assert not connections.dialled
 
@@ -377,7 +379,7 @@ async def test_who_dialled_us_is_not_dialled_back() -> None:
 async def test_oneself_found_by_mdns_is_not_dialled() -> None:
     connections = Scripted({})
     dialling = dialer(connections, [])
-    dialling.seen(found(ME, HERE))
+    dialling.on_announcement(found(ME, HERE))
     await run(dialling)
     assert not connections.dialled
 
@@ -387,7 +389,7 @@ async def test_the_next_address_is_tried_and_a_fault_does_not_end_the_dialling(
 ) -> None:
     connections = Scripted({HERE: ValueError("a fault"), THERE: ADA})
     dialling = dialer(connections, [ADA])
-    dialling.remember(ADA, (HERE, THERE), "manual")
+    dialling.add_addresses(ADA, (HERE, THERE), "manual")
     await run(dialling)
     assert ADA in connections.connected
     assert connections.dialled == {HERE: 1, THERE: 1}
@@ -396,9 +398,9 @@ async def test_the_next_address_is_tried_and_a_fault_does_not_end_the_dialling(
 async def test_why_a_peer_cannot_be_reached_is_told() -> None:
     connections = Scripted({HERE: BRUNO})
     dialling = dialer(connections, [ADA])
-    dialling.remember(ADA, (HERE,), "manual")
+    dialling.add_addresses(ADA, (HERE,), "manual")
     await run(dialling)
-    [entry] = dialling.book(ADA).entries
+    [entry] = dialling.address_book(ADA).entries
     assert entry.failure and entry.failure.problem == "another device answers at this address"
 
 
@@ -411,7 +413,7 @@ async def test_silent_addresses_do_not_hold_up_the_next_and_only_one_gets_a_hand
 
     connections = Scripted({HERE: ADA, THERE: ADA}, gate=slow_handshake)
     dialling = dialer(connections, [ADA])
-    dialling.remember(ADA, ((SILENT, 1), (SILENT, 2), HERE, THERE), "manual")
+    dialling.add_addresses(ADA, ((SILENT, 1), (SILENT, 2), HERE, THERE), "manual")
     await run(dialling)
     assert (connections.connected, len(connections.dialled), len(handshakes)) == ({ADA}, 4, 1)
 
@@ -419,8 +421,8 @@ async def test_silent_addresses_do_not_hold_up_the_next_and_only_one_gets_a_hand
 async def test_an_announcement_overtakes_a_dial_to_the_old_address() -> None:
     connections = Scripted({HERE: ADA})
     dialling = dialer(connections, [ADA])
-    dialling.remember(ADA, [(SILENT, 1)], "manual")
-    asyncio.get_running_loop().call_later(0.5, dialling.seen, found(ADA, HERE))
+    dialling.add_addresses(ADA, [(SILENT, 1)], "manual")
+    asyncio.get_running_loop().call_later(0.5, dialling.on_announcement, found(ADA, HERE))
     await run(dialling)
     assert connections.connected == {ADA}
 
@@ -457,7 +459,7 @@ async def settled(dialling: Dialer, connections: Scripted) -> None:
     while True:
         for device in sorted(connections.connected - met):
             met.add(device)
-            dialling.met(device)
+            dialling.on_connected(device)
         await run(dialling)
         if connections.connected <= met:
             return
@@ -469,7 +471,7 @@ async def test_a_few_are_all_dialled_and_of_many_a_bounded_number(count: int, co
     connections = Scripted({address: device for device, address in peers.items()})
     dialling = dialer(connections, list(peers), ViewLimits(full=12, target=6, most=12))
     for device, address in peers.items():
-        dialling.remember(device, (address,), "manual")
+        dialling.add_addresses(device, (address,), "manual")
     await settled(dialling, connections)
     assert len(connections.connected) == connected
     assert sum(connections.dialled.values()) == connected
@@ -480,11 +482,11 @@ async def test_when_a_neighbour_is_lost_another_takes_its_place() -> None:
     connections = Scripted({address: device for device, address in peers.items()})
     dialling = dialer(connections, list(peers), ViewLimits(full=12, target=6, most=12))
     for device, address in peers.items():
-        dialling.remember(device, (address,), "manual")
+        dialling.add_addresses(device, (address,), "manual")
     await settled(dialling, connections)
     for device in sorted(connections.connected)[:3]:
         connections.connected.discard(device)
-        dialling.lost(device)
+        dialling.on_disconnected(device)
     await settled(dialling, connections)
     assert len(connections.connected) == 6
 
@@ -493,13 +495,15 @@ async def test_of_too_many_that_dialled_us_one_has_time_to_join_and_is_dropped()
     peers = many(20)
     connections = Scripted({})
     now, limits = 0.0, ViewLimits(full=4, target=4, most=8)
-    dialling = Dialer(ME, connections, clock=lambda: now, random=lambda: 0.0, known=list, limits=limits)
+    dialling = Dialer(
+        ME, connections, clock=lambda: now, random=lambda: 0.0, known_devices=list, limits=limits
+    )
     for device in list(peers)[:9]:
         connections.connected.add(device)
-        dialling.met(device)
+        dialling.on_connected(device)
     await run(dialling)
     assert len(connections.connected) == 9
-    now = GUEST_SECONDS
+    now = GUEST_GRACE_SECONDS
     await run(dialling)
     assert len(connections.connected) == 8
     assert not connections.dialled
@@ -512,48 +516,48 @@ async def test_a_crowded_friend_is_dialled_again_when_the_last_other_one_goes() 
         connections,
         clock=lambda: now,
         random=lambda: 0.0,
-        known=list,
+        known_devices=list,
         describe=lambda device: NeighbourCandidate(device, near=True),
     )
-    dialling.remember(ADA, [HERE], "manual")
-    dialling.met(BRUNO)
-    dialling.lost(ADA, refused=True, crowded=True)
-    now += 2 * SHORT_SECONDS
+    dialling.add_addresses(ADA, [HERE], "manual")
+    dialling.on_connected(BRUNO)
+    dialling.on_disconnected(ADA, refused=True, crowded=True)
+    now += 2 * SHORT_CONNECTION_SECONDS
     await settled(dialling, connections)
     assert not connections.dialled
-    dialling.lost(BRUNO)
-    now += 2 * SHORT_SECONDS
+    dialling.on_disconnected(BRUNO)
+    now += 2 * SHORT_CONNECTION_SECONDS
     await run(dialling)
     assert ADA in connections.connected
 
 
 def test_who_was_sent_away_since_there_were_too_many_is_not_dialled_soon() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "mdns", 0.0)
-    plans.lost(ADA, 10.0, refused=True)
-    assert plans.begin(20.0, nobody) == []
-    assert plans.begin(10.0 + REFUSED_SECONDS, nobody)
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
+    plans.on_disconnected(ADA, 10.0, refused=True)
+    assert plans.begin_dials(20.0, nobody) == []
+    assert plans.begin_dials(10.0 + REFUSAL_BACKOFF_SECONDS, nobody)
 
 
 def test_a_peer_whose_connections_end_at_once_is_dialled_ever_later() -> None:
     plans = plan()
-    plans.add(ADA, at(HERE), "mdns", 0.0)
+    plans.add_addresses(ADA, at(HERE), "mdns", 0.0)
     now, dials = 0.0, 0
     while now < 3600:
-        for dial in plans.begin(now, nobody):
+        for dial in plans.begin_dials(now, nobody):
             dials += 1
-            plans.finished(dial, DialOutcome.CONNECTED, now, device=ADA)
-            plans.lost(ADA, now + 0.1)
-        due = plans.next_due(nobody)
+            plans.on_dial_finished(dial, DialOutcome.CONNECTED, now, device=ADA)
+            plans.on_disconnected(ADA, now + 0.1)
+        due = plans.next_due_time(nobody)
         assert due is not None
         now = max(due, now + 0.2)
     assert dials < 40
-    [dial] = plans.begin(now, nobody)
-    plans.finished(dial, DialOutcome.CONNECTED, now, device=ADA)
-    plans.lost(ADA, now + SHORT_SECONDS)
-    due = plans.next_due(nobody)
+    [dial] = plans.begin_dials(now, nobody)
+    plans.on_dial_finished(dial, DialOutcome.CONNECTED, now, device=ADA)
+    plans.on_disconnected(ADA, now + SHORT_CONNECTION_SECONDS)
+    due = plans.next_due_time(nobody)
     assert due is not None
-    assert due <= now + SHORT_SECONDS + FIRST_SECONDS
+    assert due <= now + SHORT_CONNECTION_SECONDS + FIRST_BACKOFF_SECONDS
 
 
 def test_who_is_sent_away_for_good_reason_is_not_dialled_soon() -> None:

@@ -19,11 +19,11 @@ from zeroconf.asyncio import AsyncServiceInfo
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.records.ids import DeviceId
 from pknd.network.peers.mdns import (
-    SERVICE,
+    SERVICE_TYPE,
     FoundInstance,
     LocalDiscovery,
     blinded_id,
-    reachable,
+    choose_reachable,
     read_announcement,
 )
 
@@ -41,14 +41,14 @@ class Seen:
         self._changed = asyncio.Event()
         self.device = DeviceId(os.urandom(32))
         self.discovery = LocalDiscovery(
-            self.device, random_bytes=os.urandom, found=self._on_found, gone=self._on_gone
+            self.device, random_bytes=os.urandom, on_found=self._on_found, on_lost=self._on_gone
         )
 
     def of(self, device: DeviceId) -> list[FoundInstance]:
         return [
             f
             for f in dict.fromkeys(self.found)
-            if blinded_id(device, f.instance.partition(".")[0]) == f.blinded
+            if blinded_id(device, f.instance.partition(".")[0]) == f.blinded_id
         ]
 
     async def until(self, what: Callable[[], bool]) -> None:
@@ -88,7 +88,7 @@ async def test_two_find_each_other_on_loopback_and_not_themselves(make: Callable
     (found,) = ada.of(bruno.device)
     assert (found.addresses, found.port) == ((LOOPBACK,), 4321)
     assert not ada.of(ada.device) and not bruno.of(bruno.device)
-    assert ada.discovery.announcement is Announcement.SEEN
+    assert ada.discovery.announcement_state is Announcement.SEEN
 
 
 async def test_an_unplugged_adapter_does_not_end_discovery(make, monkeypatch):
@@ -128,7 +128,7 @@ async def test_processes_of_one_machine_find_each_other(make: Callable[[], Seen]
     try:
         await ada.until(lambda: bool(ada.of(other)))
         assert ada.of(other)[0].port == 5678
-        mine = blinded_id(ada.device, ada.discovery.instance).hex()
+        mine = blinded_id(ada.device, ada.discovery.instance_name).hex()
         async with asyncio.timeout(PATIENCE_SECONDS):
             while (line := await process.stdout.readline()) != f"found {mine}\n".encode():
                 assert line
@@ -143,19 +143,19 @@ async def test_an_announcement_that_does_not_come_back_is_told(
     make: Callable[[], Seen], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("zeroconf.Zeroconf.async_send", lambda *args, **kwargs: None)
-    monkeypatch.setattr("pknd.network.peers.mdns.OWN_SECONDS", 0.0)
+    monkeypatch.setattr("pknd.network.peers.mdns.ECHO_TIMEOUT_SECONDS", 0.0)
     ada = make()
     await ada.discovery.start(LOOPBACK, 1234)
-    announcements = [ada.discovery.announcement]
+    announcements = [ada.discovery.announcement_state]
     await ada.discovery.stop()
-    announcements.append(ada.discovery.announcement)
+    announcements.append(ada.discovery.announcement_state)
     assert announcements == [Announcement.NOT_SEEN, Announcement.OFF]
 
 
 async def test_an_address_that_is_not_ours_is_no_reason_to_fail(make: Callable[[], Seen]) -> None:
     ada = make()
     await ada.discovery.start("192.0.2.200", 1234)
-    assert ada.discovery.announcement is Announcement.NOT_SEEN
+    assert ada.discovery.announcement_state is Announcement.NOT_SEEN
 
 
 def announced(
@@ -165,8 +165,8 @@ def announced(
     port: int | None = 7867,
 ) -> AsyncServiceInfo:
     return AsyncServiceInfo(
-        SERVICE,
-        f"x.{SERVICE}",
+        SERVICE_TYPE,
+        f"x.{SERVICE_TYPE}",
         port=port,
         parsed_addresses=addresses if addresses is not None else ["192.0.2.1"],
         properties=properties if properties is not None else {"v": "1", "id": "00" * 8},
@@ -174,11 +174,11 @@ def announced(
 
 
 def read(info: AsyncServiceInfo, *, loopback: bool = False) -> FoundInstance | None:
-    return read_announcement(f"x.{SERVICE}", info, loopback=loopback)
+    return read_announcement(f"x.{SERVICE_TYPE}", info, loopback_only=loopback)
 
 
 def test_a_well_formed_announcement_is_understood() -> None:
-    assert read(announced()) == FoundInstance(f"x.{SERVICE}", ("192.0.2.1",), 7867, bytes(8))
+    assert read(announced()) == FoundInstance(f"x.{SERVICE_TYPE}", ("192.0.2.1",), 7867, bytes(8))
 
 
 @pytest.mark.parametrize(
@@ -213,7 +213,7 @@ def test_the_own_subnet_comes_before_the_bridges_of_containers() -> None:
     bridges = [f"172.{n}.0.1" for n in range(17, 29)]
     subnets = [IPv4Interface("172.17.0.1/16"), IPv4Interface("192.168.1.9/24")]
     found = read_announcement(
-        "x", announced(addresses=[*bridges, "192.168.1.2"]), loopback=False, subnets=subnets
+        "x", announced(addresses=[*bridges, "192.168.1.2"]), loopback_only=False, subnets=subnets
     )
     assert found is not None and found.addresses[:2] == ("192.168.1.2", "172.18.0.1")
 
@@ -221,7 +221,7 @@ def test_the_own_subnet_comes_before_the_bridges_of_containers() -> None:
 @given(st.dictionaries(st.sampled_from([b"v", b"id", b"x"]), st.binary(max_size=40) | st.none()))
 def test_no_text_record_does_any_harm(properties: dict[str | bytes, str | bytes | None]) -> None:
     found = read(announced(properties=properties))
-    assert found is None or len(found.blinded) == 8
+    assert found is None or len(found.blinded_id) == 8
 
 
 def test_a_blinded_id_says_nothing_without_the_device_and_changes_with_the_name() -> None:
@@ -255,11 +255,11 @@ async def test_an_announcement_that_is_cut_short_says_so_and_raises_nothing(
 def test_a_machine_tells_the_addresses_at_which_others_reach_it(
     addresses: list[str], told: list[str]
 ) -> None:
-    assert reachable(addresses) == told
+    assert choose_reachable(addresses) == told
 
 
 def test_another_adapter_hides_no_direct_cable() -> None:
-    assert reachable([LOOPBACK], ["169.254.3.5"], ["172.17.0.1"]) == ["172.17.0.1", "169.254.3.5"]
+    assert choose_reachable([LOOPBACK], ["169.254.3.5"], ["172.17.0.1"]) == ["172.17.0.1", "169.254.3.5"]
 
 
 async def test_questions_at_the_same_moment_differ(make: Callable[[], Seen]) -> None:
@@ -275,7 +275,7 @@ async def test_questions_at_the_same_moment_differ(make: Callable[[], Seen]) -> 
         tap.setblocking(False)
         for seen in (ada, bruno):
             await seen.discovery.start(LOOPBACK, 1234, announces=False)
-            seen.discovery.ask()
+            seen.discovery.send_query()
         questions: list[bytes] = []
         async with asyncio.timeout(PATIENCE_SECONDS):
             while len(questions) < 4:

@@ -14,8 +14,8 @@ from aiohttp.test_utils import RawTestServer
 from async_upnp_client.const import HttpRequest
 
 from pkn_system.gateways import gateway_of_bsd, gateway_of_linux, gateway_of_windows
-from pknd.network.port_mapping.datagrams import NatPmp, Pcp
-from pknd.network.port_mapping.router import Lease, NoAnswer, Refused, RouterAddresses
+from pknd.network.port_mapping.datagrams import NatPmpClient, PcpClient
+from pknd.network.port_mapping.router import Lease, MappingRefused, NoAnswer, RouterAddresses
 from pknd.network.port_mapping.upnp import RouterRequester
 
 HERE = RouterAddresses("127.0.0.1", "127.0.0.1")
@@ -47,21 +47,21 @@ def granted(request: bytes) -> bytes:
 async def test_a_lost_request_is_sent_again() -> None:
     heard = iter((False, True, True))
     async with router(lambda request: granted(request) if next(heard) else None) as port:
-        assert await Pcp(HERE, 7867, NONCE, port).open(7900) == Lease("203.0.113.9", 7900, 3600)
+        assert await PcpClient(HERE, 7867, NONCE, port).open(7900) == Lease("203.0.113.9", 7900, 3600)
 
 
 async def test_a_reply_to_another_request_is_not_believed() -> None:
     async with router(lambda request: granted(request).replace(NONCE, bytes(12))) as port:
         with pytest.raises(NoAnswer):
-            await Pcp(HERE, 7867, NONCE, port).open(7867)
+            await PcpClient(HERE, 7867, NONCE, port).open(7867)
 
 
 async def test_an_older_protocol_is_told_from_a_refusal() -> None:
     async with router(lambda one: bytes((0, one[1] | 0x80, 0, 1 if one[0] else 2)) + bytes(4)) as port:
         with pytest.raises(NoAnswer):
-            await Pcp(HERE, 7867, NONCE, port).open(7867)
-        with pytest.raises(Refused):
-            await NatPmp(HERE, 7867, port).open(7867)
+            await PcpClient(HERE, 7867, NONCE, port).open(7867)
+        with pytest.raises(MappingRefused):
+            await NatPmpClient(HERE, 7867, port).open(7867)
 
 
 async def test_any_reply_is_a_lease_or_one_of_two_errors() -> None:
@@ -72,12 +72,12 @@ async def test_any_reply_is_a_lease_or_one_of_two_errors() -> None:
         return (head + chance.randbytes(20) + NONCE + chance.randbytes(40))[: chance.randrange(76)]
 
     async with router(answer) as port:
-        for client in (Pcp(HERE, 7867, NONCE, port), NatPmp(HERE, 7867, port)) * 100:
+        for client in (PcpClient(HERE, 7867, NONCE, port), NatPmpClient(HERE, 7867, port)) * 100:
             try:
                 outcomes.add(type(await client.open(7867)))
-            except (NoAnswer, Refused) as error:
+            except (NoAnswer, MappingRefused) as error:
                 outcomes.add(type(error))
-    assert outcomes == {Lease, NoAnswer, Refused}
+    assert outcomes == {Lease, NoAnswer, MappingRefused}
 
 
 async def test_descriptions_are_bounded_and_come_from_the_router_alone() -> None:
@@ -126,7 +126,7 @@ def test_the_router_is_that_of_the_best_default_route() -> None:
 async def test_a_reply_does_not_swallow_a_cancellation() -> None:
     async with router(granted) as port:
         for turns in range(10):
-            opening = asyncio.create_task(Pcp(HERE, 7867, NONCE, port).open(7867))
+            opening = asyncio.create_task(PcpClient(HERE, 7867, NONCE, port).open(7867))
             for _ in range(turns):
                 await asyncio.sleep(0)
             was_running = opening.cancel()

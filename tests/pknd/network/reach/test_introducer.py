@@ -149,7 +149,7 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
     one[1].write(first[9:])
     assert await carries(one, other)
     assert await is_closed(await scene.show(first))
-    scene.hugo.daemon.network.channel.tickets.seconds = 0.01
+    scene.hugo.daemon.network.channel.tickets.lifetime_seconds = 0.01
     late, _ = await scene.tickets()
     await settle()
     assert scene.hugo.daemon.network.directory.reachability().pipes == 1

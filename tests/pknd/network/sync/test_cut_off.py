@@ -30,7 +30,7 @@ async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_dis
                 sync.received.add(lambda taken, _: heard.extend(one.kind for one in taken.added))
                 busy = asyncio.create_task(ben.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))
                 await write(ann, "Last", "public")
-                await until("the note to wait for Ben's disk", lambda: bool(sync._keeping))
+                await until("the note to wait for Ben's disk", lambda: bool(sync._write_tasks))
             await until("Ann to be gone", lambda: not sync.peers())
         finally:
             disk_is_free.set()

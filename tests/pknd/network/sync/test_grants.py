@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.finding.news.people import new_trusters
-from pknd.network.sync.grants import GrantKeeper
+from pknd.network.sync.grants import GrantExchange
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, current_epoch
@@ -54,7 +54,7 @@ async def people(env: Environment, anna: Person, bruno: Person) -> People:
 async def test_a_circle_of_one_is_granted_to_all_devices_of_that_person_alone(
     env: Environment, people: People, anna: Person, bruno: Person
 ) -> None:
-    circle, keeper = circle_of_one(anna.author), GrantKeeper(env, people)
+    circle, keeper = circle_of_one(anna.author), GrantExchange(env, people)
     epoch, _ = await env.store.write(lambda db: current_epoch(db, env, circle, [anna.author]))
     assert opened(await keeper.grants_for(link_of(anna)), anna.device) == {epoch}
     assert await keeper.grants_for(link_of(bruno)) == []
@@ -75,7 +75,7 @@ async def test_trusted_people_get_the_trusted_circle_beside_their_own(
     alone, _ = await env.store.write(
         lambda db: current_epoch(db, env, circle_of_one(anna.author), [anna.author])
     )
-    keeper = GrantKeeper(env, people)
+    keeper = GrantExchange(env, people)
     for_anna = opened(await keeper.grants_for(link_of(anna)), anna.device)
     [shared] = opened(await keeper.grants_for(link_of(bruno)), bruno.device)
     assert for_anna == {alone, shared}

@@ -19,7 +19,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
 from pknd.daemon import Daemon
 from pknd.network.channel.connection import Connection
-from pknd.network.sync.store_reads import PassedOn
+from pknd.network.sync.store_reads import BlockFilter
 from tests.support.inside import Inside
 from tests.support.party import Party, key_of
 from tests.support.settling import settle
@@ -136,9 +136,11 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
     ann, mallory = Inside("Ann", tmp_path), Inside("Mallory", tmp_path)
     cut_off = asyncio.Event()
     async with ann.running() as a, mallory.running() as b:
-        give = b.network.sync.give_records
+        give = b.network.sync.answer_fetch
 
-        async def endless(link: Connection, fetch: m.Fetch, passed_on: PassedOn) -> AsyncIterator[m.Records]:
+        async def endless(
+            link: Connection, fetch: m.Fetch, passed_on: BlockFilter
+        ) -> AsyncIterator[m.Records]:
             blocks = [block async for part in give(link, fetch, passed_on) for block in part.blocks]
             try:
                 while True:
@@ -146,7 +148,7 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
             finally:
                 cut_off.set()
 
-        b.network.sync.give_records = endless  # type: ignore[assignment,method-assign]
+        b.network.sync.answer_fetch = endless  # type: ignore[assignment,method-assign]
         note = await b.library.items.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
         await a.social.people.trust(did_key(b.social.people.view.me), petname=None)
         await a.network.channel.dial("127.0.0.1", b.network.channel.port, expected=None)

@@ -25,7 +25,7 @@ async def test_a_false_signature_costs_only_its_own_record(
     await env.store.write(anna.join)
     intake = Intake(env, epochs=lambda: {epoch.tag: epoch}, near=frozenset, quota=lambda _author: None)
     try:
-        taken = await intake.take([record.block for record in sealed], lambda _author: True)
+        taken = await intake.check_and_store([record.block for record in sealed], lambda _author: True)
     finally:
         intake.close()
     assert taken.added == [sealed[0], sealed[2]]

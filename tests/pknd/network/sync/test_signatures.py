@@ -18,7 +18,7 @@ import pytest
 
 from pkn_protocol.records.signing import Ed25519Key, Signed
 from pkn_system import system
-from pknd.network.sync.signatures import FEWEST, Signatures
+from pknd.network.sync.signatures import MIN_PROCESS_BATCH, SignatureVerifier
 from tests.support.harness import wait_for
 
 _KEY = Ed25519Key.from_seed(hashlib.sha256(b"a device").digest())
@@ -26,8 +26,10 @@ _DEADLINE_SECONDS = 30.0
 
 
 @pytest.fixture
-def signatures() -> Iterator[Signatures]:
-    found = Signatures(processors=2, patience_s=_DEADLINE_SECONDS, clock=itertools.count(step=60).__next__)
+def signatures() -> Iterator[SignatureVerifier]:
+    found = SignatureVerifier(
+        processors=2, timeout_s=_DEADLINE_SECONDS, clock=itertools.count(step=60).__next__
+    )
     yield found
     found.close()
 
@@ -51,38 +53,38 @@ def _spoiled(signed: list[Signed]) -> tuple[list[Signed], list[bool]]:
     return found, valid
 
 
-def _started_process(signatures: Signatures) -> int:
+def _started_process(signatures: SignatureVerifier) -> int:
     """Start the process with a first batch, and return its id."""
-    signatures.verify(_signed(FEWEST))
-    assert signatures.process is not None
-    return signatures.process
+    signatures.verify(_signed(MIN_PROCESS_BATCH))
+    assert signatures.pid is not None
+    return signatures.pid
 
 
 @pytest.mark.slow
 def test_each_is_judged_by_itself_with_and_without_a_process(
-    signatures: Signatures, monkeypatch: pytest.MonkeyPatch
+    signatures: SignatureVerifier, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     signed, valid = _spoiled(_signed(500))
     assert signatures.verify(signed) == valid
     _started_process(signatures)
-    assert signatures.verify(signed[: FEWEST - 1]) == valid[: FEWEST - 1]
+    assert signatures.verify(signed[: MIN_PROCESS_BATCH - 1]) == valid[: MIN_PROCESS_BATCH - 1]
     monkeypatch.delattr("pknd.network.sync.signatures.verify")
     assert signatures.verify(signed) == valid
 
 
 @pytest.mark.slow
-def test_no_process_for_a_few_or_where_one_processor_is_all(signatures: Signatures) -> None:
-    alone = Signatures(processors=1)
-    signed, valid = _spoiled(_signed(FEWEST))
+def test_no_process_for_a_few_or_where_one_processor_is_all(signatures: SignatureVerifier) -> None:
+    alone = SignatureVerifier(processors=1)
+    signed, valid = _spoiled(_signed(MIN_PROCESS_BATCH))
     for _ in range(20):
         assert signatures.verify(signed[:-1]) == valid[:-1]
         assert alone.verify(signed) == valid
-    assert signatures.process is None
-    assert alone.process is None
+    assert signatures.pid is None
+    assert alone.pid is None
 
 
 @pytest.mark.slow
-def test_a_process_that_was_killed_is_done_without(signatures: Signatures) -> None:
+def test_a_process_that_was_killed_is_done_without(signatures: SignatureVerifier) -> None:
     signed, valid = _spoiled(_signed(500))
     first = _started_process(signatures)
     os.kill(first, signal.SIGKILL)
@@ -93,7 +95,7 @@ def test_a_process_that_was_killed_is_done_without(signatures: Signatures) -> No
 
 
 def test_the_process_ends_when_it_is_closed() -> None:
-    signatures = Signatures(processors=2)
+    signatures = SignatureVerifier(processors=2)
     process = _started_process(signatures)
     signatures.close()
     assert not system.is_running(process)
@@ -101,7 +103,7 @@ def test_the_process_ends_when_it_is_closed() -> None:
 
 @pytest.mark.slow
 def test_a_process_that_was_stopped_holds_nobody_up() -> None:
-    signatures = Signatures(processors=2, patience_s=0.2)
+    signatures = SignatureVerifier(processors=2, timeout_s=0.2)
     signed, valid = _spoiled(_signed(1000))
     stopped = _started_process(signatures)
     os.kill(stopped, signal.SIGSTOP)
@@ -122,11 +124,11 @@ def test_a_process_that_cannot_begin_is_not_begun_for_every_batch(
     python.write_text(f"#!/bin/sh\necho >> {begun}; exit 1")
     python.chmod(0o700)
     monkeypatch.setattr(sys, "executable", str(python))
-    signatures = Signatures(processors=2, clock=lambda: now[0])
-    signed, valid = _spoiled(_signed(FEWEST))
+    signatures = SignatureVerifier(processors=2, clock=lambda: now[0])
+    signed, valid = _spoiled(_signed(MIN_PROCESS_BATCH))
     for times in (1, 2):
         assert signatures.verify(signed) == valid
-        wait_for("the end of the process", lambda: signatures.process is None)
+        wait_for("the end of the process", lambda: signatures.pid is None)
         for _ in range(20):
             assert signatures.verify(signed) == valid
         assert len(begun.read_text().splitlines()) == times
@@ -134,7 +136,7 @@ def test_a_process_that_cannot_begin_is_not_begun_for_every_batch(
     signatures.close()
 
 
-def test_many_open_files_cost_no_batch(signatures: Signatures) -> None:
+def test_many_open_files_cost_no_batch(signatures: SignatureVerifier) -> None:
     """Descriptors above 1,023 are more than select(2) can hold."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard < 2048:
@@ -156,10 +158,10 @@ def test_the_process_ends_with_one_that_was_killed() -> None:
     code = (
         "import sys\n"
         "from pkn_protocol.records.signing import Signed\n"
-        "from pknd.network.sync.signatures import FEWEST, Signatures\n"
-        "signatures = Signatures(processors=2)\n"
-        "signatures.verify([Signed(bytes(32), b'', bytes(64))] * FEWEST)\n"
-        "print(signatures.process, flush=True)\n"
+        "from pknd.network.sync.signatures import MIN_PROCESS_BATCH, SignatureVerifier\n"
+        "signatures = SignatureVerifier(processors=2)\n"
+        "signatures.verify([Signed(bytes(32), b'', bytes(64))] * MIN_PROCESS_BATCH)\n"
+        "print(signatures.pid, flush=True)\n"
         "sys.stdin.read()\n"
     )
     command = [sys.executable, "-c", code]
@@ -173,7 +175,7 @@ def test_the_process_ends_with_one_that_was_killed() -> None:
 
 
 @pytest.mark.slow
-def test_a_batch_is_finished_while_it_is_closed(signatures: Signatures) -> None:
+def test_a_batch_is_finished_while_it_is_closed(signatures: SignatureVerifier) -> None:
     signed, valid = _spoiled(_signed(300) * 10)
     process = _started_process(signatures)
     with ThreadPoolExecutor(1) as threads:
@@ -182,4 +184,4 @@ def test_a_batch_is_finished_while_it_is_closed(signatures: Signatures) -> None:
         assert judged.result(_DEADLINE_SECONDS) == valid
     assert not system.is_running(process)
     assert signatures.verify(signed) == valid
-    assert signatures.process is None
+    assert signatures.pid is None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.sync.shares import MAX_STRANGERS, StrangersMet
+from pknd.network.sync.shares import MAX_STRANGERS, RecentStrangers
 
 
 def author(number: int) -> AuthorId:
@@ -11,20 +11,20 @@ def author(number: int) -> AuthorId:
 
 
 def test_the_longest_unseen_is_forgotten() -> None:
-    strangers = StrangersMet()
+    strangers = RecentStrangers()
     for number in range(3 * MAX_STRANGERS):
-        strangers.met(author(number))
-        strangers.met(author(0))
+        strangers.add(author(number))
+        strangers.add(author(0))
     assert len(strangers) == MAX_STRANGERS
     strangers.forget([author(0)])
     assert len(strangers) == MAX_STRANGERS - 1
 
 
 def test_one_who_comes_again_or_is_trusted_takes_nobody_s_room() -> None:
-    strangers = StrangersMet()
+    strangers = RecentStrangers()
     for _ in range(3):
         for number in range(5):
-            strangers.met(author(number))
+            strangers.add(author(number))
     assert len(strangers) == 5
     strangers.forget({author(1), author(7)})
     assert len(strangers) == 4

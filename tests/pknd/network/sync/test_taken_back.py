@@ -19,7 +19,7 @@ async def test_a_remark_that_was_taken_back_is_refused_and_answered_with_the_ret
     await env.store.write(lambda db: ingest_many(db, arrivals, now=NOW))
     intake = Intake(env, epochs=dict, near=frozenset, quota=lambda _author: None)
     try:
-        taken = await intake.take([comment.block], lambda _author: True)
+        taken = await intake.check_and_store([comment.block], lambda _author: True)
     finally:
         intake.close()
     assert taken.added == []

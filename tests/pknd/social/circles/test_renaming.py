@@ -32,9 +32,9 @@ async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path,
             anna.env,
             anna.daemon.social.people,
             compare=remove_chiara,
-            tell_admins=network.seats.tell,
+            tell_admins=network.seats.notify_admins,
             ask_for_copies=network.receipts.retry_now,
-            take_unread=network.mailboxes.take_unread,
+            take_unread=network.mailboxes.ingest_unread,
         )
         with pytest.raises(DomainError, match="is not in aero"):
             await commands.add("aero", CircleRequest(("Chiara",), name="Clara"))

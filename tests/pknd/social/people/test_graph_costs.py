@@ -49,7 +49,9 @@ async def test_a_vouch_counts_by_the_clock_though_no_record_changes(tmp_path: Pa
         people = daemon.social.people
         await people.trust(did_key(friend.party.author), petname="friend")
         vouch = friend.sign("vouch", Vouch(author("far")), time=ann.now(), expires=ann.now() + MAX_AHEAD_MS)
-        await daemon.network.sync.take_packed([friend.party.device_record, vouch.block], friend.party.author)
+        await daemon.network.sync.ingest_bundle(
+            [friend.party.device_record, vouch.block], friend.party.author
+        )
         for steps in 0, 2, 0, -2, 0:
             ann.offset = steps * MAX_AHEAD_MS
             await people.refresh()

@@ -55,7 +55,7 @@ async def _threads(request: web.Request) -> web.StreamResponse:
         answers=False,
         threads=Threads((), (), (), beside, ()),
         with_links=await CommentLinks.of(face, item),
-        stages=await face.network.deliveries.of_page(item),
+        stages=await face.network.deliveries.stages_of_page(item),
     )
     return web.Response(text=cards, content_type="text/html")
 

@@ -87,7 +87,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     else:
         text = document.text or await formatted(face, detail, has_byline=True)
         text = Formatted(await with_players(face, detail, text.html), text.contents)
-    digests, stages = _digests(detail), await face.network.deliveries.of_page(detail)
+    digests, stages = _digests(detail), await face.network.deliveries.stages_of_page(detail)
     writers = _writers(face, detail)
     suggests = any(one.suggestion for one in detail.comments)
     return face.render(
@@ -196,7 +196,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
         detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
         face = request.app[FACE]
-        stages = await face.network.deliveries.of_page(detail)
+        stages = await face.network.deliveries.stages_of_page(detail)
         return digest((_digests(detail), stages, _writers(face, detail)))
 
     return await send_changes(request, current)

@@ -56,7 +56,7 @@ async def _show(
     request: web.Request, *, trouble: DomainError | None = None, words: str = ""
 ) -> web.StreamResponse:
     face = request.app[FACE]
-    invitations = (await face.network.invitations.invitations()).invitations
+    invitations = (await face.network.invitations.list_invitations()).invitations
     return face.render(
         request,
         "devices.html",

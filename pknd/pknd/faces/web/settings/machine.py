@@ -56,7 +56,7 @@ async def _show(
     services = face.services
     status, peers, settings, near = await asyncio.gather(
         services.status.status(),
-        services.network.directory.peers(),
+        services.network.directory.list_peers(),
         services.social.settings.settings(),
         face.near(),
     )

@@ -191,10 +191,10 @@ class NextHome:
         recover_keys(home.keys, seed, random_bytes=self._env.random_bytes)
 
     async def _join(self, home: Home, text: str) -> None:
-        from pknd.network.devices.joining import DeviceJoin, device_invitation
+        from pknd.network.devices.joining import DeviceJoin, read_device_invitation
 
         env = self._env
-        invitation = device_invitation(text, now=env.now())
+        invitation = read_device_invitation(text, now=env.now())
         if invitation.is_by(env.keys.author):
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already", "paste it on the new one")
         self._note_progress(0, 0, "connecting")

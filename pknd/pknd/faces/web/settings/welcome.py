@@ -57,7 +57,7 @@ async def _offer(request: web.Request) -> web.StreamResponse:
     if text is None:
         return _form(request, "join", typed)
     try:
-        is_team = face.network.joins.check(text).kind is Kind.CIRCLE
+        is_team = face.network.joins.check_invitation(text).kind is Kind.CIRCLE
     except DomainError as error:
         return _form(request, "join", typed, trouble=error)
     offer = {"is_team": is_team, "team": read_claim(text, TEAM), "inviter": read_claim(text, INVITER)}
@@ -123,7 +123,7 @@ async def _take_way(face: Face, way: str, typed: Mapping[str, str]) -> tuple[str
     if way == "join":
         if not link:
             raise DomainError(ErrorCode.BAD_REQUEST, "paste the invitation, or choose its file")
-        face.network.joins.check(link)
+        face.network.joins.check_invitation(link)
     if "name" in typed:
         # Before the rest, because a team lists people by the name that they have when they join.
         await face.social.settings.set("name", typed["name"])

@@ -53,7 +53,7 @@ async def _all(request: web.Request) -> web.StreamResponse:
         request,
         "circles.html",
         circles=[circle for circle in found.circles if circle.name not in face.pairs()],
-        joins=[one for one in (await face.network.joins.joins()).joins if one.kind == "circle"],
+        joins=[one for one in (await face.network.joins.list_joins()).joins if one.kind == "circle"],
         near=near,
         others=_candidates(near),
         back=request.query.get("back", ""),
@@ -113,7 +113,7 @@ async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
     circles = {one.name: one for one in await face.circles(counted=True)}
     members = {one.id for one in _members(circle)}
     team = circles.get(circle.team or "")
-    invitations = (await face.network.invitations.invitations()).invitations
+    invitations = (await face.network.invitations.list_invitations()).invitations
     return face.render(
         request,
         "circle_people.html",

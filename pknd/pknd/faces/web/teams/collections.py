@@ -59,7 +59,7 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
         )
         text = await formatted(face, front)
         context |= {"front": front, "text": text.html, "contents": text.contents, "may_edit": may_edit(front)}
-        context["stages"] = await face.network.deliveries.of_page(front)
+        context["stages"] = await face.network.deliveries.stages_of_page(front)
         context["marks"] = await face.library.shelf.marks(front.item)
     return context
 

@@ -72,7 +72,7 @@ async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.Stream
 
 async def _find(request: web.Request) -> tuple[Invitation, Message]:
     services, number = request.app[FACE].services, int(request.match_info["number"])
-    known = (await services.network.invitations.invitations()).invitations
+    known = (await services.network.invitations.list_invitations()).invitations
     found = next((one for one in known if one.number == number), None)
     if found is None:
         raise web.HTTPNotFound

@@ -35,7 +35,7 @@ def routes() -> list[web.RouteDef]:
 async def _everybody(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, made, waiting = await asyncio.gather(
-        face.near(), face.network.invitations.invitations(), face.network.joins.joins()
+        face.near(), face.network.invitations.list_invitations(), face.network.joins.list_joins()
     )
     invitations = [
         one for one in made.invitations if one.state is InvitationState.OPEN and one.kind == "person"

@@ -121,7 +121,7 @@ class Forwarder:
         return sorted(
             recipients,
             key=lambda peer_connection: (
-                not self._sync.knows_others(peer_connection),
+                not self._sync.knows_other_authors(peer_connection),
                 peer_connection.rtt_ms or 0.0,
             ),
         )

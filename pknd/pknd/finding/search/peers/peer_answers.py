@@ -119,7 +119,7 @@ class PeerHitMerger:
                     )
             if (old_rank and not claim) or (match := scorer.match(stored, claim)) is None:
                 continue
-            text_withheld = is_withheld(db, stored, self._withheld.records)
+            text_withheld = is_withheld(db, stored, self._withheld.demoted_records)
             rank = rank_hit(
                 db,
                 match,

@@ -139,7 +139,7 @@ class Recipients:
 
     def _knows_others(self, connection: Connection) -> bool:
         is_known = connection.peer.author in self._view.neighbours
-        return self._readers is None and is_known and self._sync.knows_others(connection)
+        return self._readers is None and is_known and self._sync.knows_other_authors(connection)
 
     def _may_have_new_items(self, connection: Connection) -> bool:
         """Tell whether a peer may hold items whose summaries are not here."""

@@ -12,14 +12,16 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_system import system
 from pknd.base import places as networks
 from pknd.base.errors import DomainError
-from pknd.network.mailbox.places.folder import Folder
-from pknd.network.mailbox.places.place import ROOT, Place
+from pknd.network.mailbox.places.folder import FolderPlace
+from pknd.network.mailbox.places.place import ROOT_FOLDER, Place
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 from pknd.storage.keys.logins import Login
 
 _SCHEMES = ("https", "http", "s3", "s3+https", "s3+http")
-_FORMS = "give a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER"
+_ADDRESS_FORMS_HINT = (
+    "give a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER"
+)
 _S3_QUERY = re.compile(r"(?:(?:region=[a-z0-9-]{1,40}|style=virtual)(?:&|$)){1,2}")
 
 
@@ -53,7 +55,7 @@ def _check_folder(text: str, home: Path) -> Path:
             ErrorCode.BAD_VALUE, message, "give the whole path of a folder that the team shares"
         )
     path, home = system.real_folder(path), system.real_folder(home)
-    path = path.parent if path.name == ROOT else path
+    path = path.parent if path.name == ROOT_FOLDER else path
     if path.is_relative_to(home) or home.is_relative_to(path):
         raise DomainError(
             ErrorCode.BAD_VALUE,
@@ -65,36 +67,36 @@ def _check_folder(text: str, home: Path) -> Path:
 
 def _check_server(text: str) -> tuple[str, Login | None]:
     # The text may hold a password, so no message repeats it.
-    wrong = DomainError(ErrorCode.BAD_VALUE, "this is no address of a mailbox", _FORMS)
+    invalid_address = DomainError(ErrorCode.BAD_VALUE, "this is no address of a mailbox", _ADDRESS_FORMS_HINT)
     try:
         url = URL(text)
     except ValueError:
-        raise wrong from None
+        raise invalid_address from None
     folders = [part for part in url.raw_parts[1:] if part]
     has_bucket = url.scheme.startswith("s3+") and "style" not in url.query
-    if folders[-1:] == [ROOT] and not (has_bucket and len(folders) == 1):
+    if folders[-1:] == [ROOT_FOLDER] and not (has_bucket and len(folders) == 1):
         folders.pop()
     if url.scheme not in _SCHEMES or not url.host or (has_bucket and not folders):
-        raise wrong
+        raise invalid_address
     if url.fragment or (
         url.query and not (url.scheme.startswith("s3") and _S3_QUERY.fullmatch(url.query_string))
     ):
-        raise wrong
+        raise invalid_address
     if url.scheme == "http" and networks.place_of_host(url.host) is networks.Place.INTERNET:
         message = f"your password would travel to {url.host} unencrypted"
         raise DomainError(ErrorCode.BAD_VALUE, message, "begin the address with https://")
-    bare = url.with_user(None).with_path("/".join(folders), encoded=True, keep_query=True)
-    return str(bare), Login(url.user, url.password or "") if url.user else None
+    url_without_login = url.with_user(None).with_path("/".join(folders), encoded=True, keep_query=True)
+    return str(url_without_login), Login(url.user, url.password or "") if url.user else None
 
 
 def open_place(address: str, login: Login | None, env: Environment, config: Callable[[], Config]) -> Place:
     """Open a checked address without touching the storage."""
     if not is_server(address):
-        return Folder(Path(address), env.now, env.random_bytes)
+        return FolderPlace(Path(address), env.now, env.random_bytes)
     # These load the XML parser, which a folder does not need.
     from pknd.network.mailbox.places.s3 import S3
-    from pknd.network.mailbox.places.server import Server
-    from pknd.network.mailbox.places.webdav import WebDav
+    from pknd.network.mailbox.places.server import ServerClient
+    from pknd.network.mailbox.places.webdav import WebDavPlace
 
-    url, server = URL(address), Server(address, config, env.random)
-    return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDav(url, login, server)
+    url, server = URL(address), ServerClient(address, config, env.random)
+    return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDavPlace(url, login, server)

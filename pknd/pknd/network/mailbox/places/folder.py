@@ -16,42 +16,49 @@ from typing import TypeVar
 from pkn_system import system
 from pknd.base.disk import Replacement
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MAX_LISTED_FILES, ROOT, Failure, PlaceError
+from pknd.network.mailbox.places.place import (
+    IGNORE_FILE,
+    IGNORE_FILE_TEXT,
+    MAX_LISTED_FILES,
+    ROOT_FOLDER,
+    PlaceError,
+    PlaceFailure,
+)
 
 T = TypeVar("T")
 
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 """A sync client may download a file only when it is read, and a lost network drive may never answer."""
 _MAX_THREADS = 16
-_PART_BEGIN, _PART_END = ".~pkn-", ".tmp"
+_TEMP_PREFIX, _TEMP_SUFFIX = ".~pkn-", ".tmp"
 """Sync clients skip such names."""
-_ABANDONED_MS = 24 * 3600 * 1000
+_ABANDONED_AFTER_MS = 24 * 3600 * 1000
 """Age of a half-written file whose writer must have crashed."""
 
 
-class Folder:
+class FolderPlace:
     def __init__(self, path: Path, now: Callable[[], int], random_bytes: Callable[[int], bytes]) -> None:
         self._address = str(path)
-        self._root = system.long_path(path) / ROOT
+        self._root = system.long_path(path) / ROOT_FOLDER
         self._now = now
         self._random_bytes = random_bytes
-        self._threads = asyncio.Semaphore(_MAX_THREADS)
+        self._thread_slots = asyncio.Semaphore(_MAX_THREADS)
 
     async def create(self) -> None:
-        await self._run(lambda: _make_folder(self._root))
-        await self.write(MARKER, MARKER_TEXT)
+        await self._run_in_thread(lambda: _make_folder(self._root))
+        await self.write(IGNORE_FILE, IGNORE_FILE_TEXT)
 
     async def list(self) -> dict[str, int]:
-        return await self._run(self._list)
+        return await self._run_in_thread(self._list_sizes)
 
-    async def read(self, name: str, most: int) -> bytes | None:
-        return await self._run(lambda: _read(self._path(name), most))
+    async def read(self, name: str, max_bytes: int) -> bytes | None:
+        return await self._run_in_thread(lambda: _read_file(self._path(name), max_bytes))
 
     async def write(self, name: str, data: bytes) -> None:
-        await self._run(lambda: self._write(self._path(name), data))
+        await self._run_in_thread(lambda: self._write_atomically(self._path(name), data))
 
     async def delete(self, name: str) -> None:
-        await self._run(lambda: system.delete(self._path(name)))
+        await self._run_in_thread(lambda: system.delete(self._path(name)))
 
     async def close(self) -> None:
         """Nothing stays open."""
@@ -59,35 +66,37 @@ class Folder:
     def _path(self, name: str) -> Path:
         """Find a file. Others write in the folder, so a link there must not lead pkn out of it."""
         if self._root.is_symlink():
-            raise PlaceError(Failure.DENIED, f'"{self._root}" is a link', "put a real folder in its place")
+            raise PlaceError(
+                PlaceFailure.DENIED, f'"{self._root}" is a link', "put a real folder in its place"
+            )
         return self._root / name
 
-    def _list(self) -> dict[str, int]:
+    def _list_sizes(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
         with os.scandir(self._path("")) as entries:
             for entry in entries:
                 # Another machine is deleting it, or it is another user's leftover.
                 with suppress(FileNotFoundError, PermissionError):
-                    facts = entry.stat(follow_symlinks=False)
-                    if not stat.S_ISREG(facts.st_mode):
+                    file_stat = entry.stat(follow_symlinks=False)
+                    if not stat.S_ISREG(file_stat.st_mode):
                         continue
-                    if not entry.name.startswith(_PART_BEGIN):
-                        sizes[entry.name] = facts.st_size
-                    elif facts.st_mtime * 1000 < self._now() - _ABANDONED_MS:
+                    if not entry.name.startswith(_TEMP_PREFIX):
+                        sizes[entry.name] = file_stat.st_size
+                    elif file_stat.st_mtime * 1000 < self._now() - _ABANDONED_AFTER_MS:
                         system.delete(Path(entry))
                 if len(sizes) > MAX_LISTED_FILES:
-                    raise place.overfull(self._address)
+                    raise place.too_many_files_error(self._address)
         return sizes
 
-    def _write(self, path: Path, data: bytes) -> None:
-        part = path.with_name(f"{_PART_BEGIN}{self._random_bytes(8).hex()}{_PART_END}")
-        with Replacement(path, part=part) as new:
-            system.share_like_folder(part)
-            new.file.write(data)
+    def _write_atomically(self, path: Path, data: bytes) -> None:
+        temp_path = path.with_name(f"{_TEMP_PREFIX}{self._random_bytes(8).hex()}{_TEMP_SUFFIX}")
+        with Replacement(path, part=temp_path) as replacement:
+            system.share_like_folder(temp_path)
+            replacement.file.write(data)
             # Many network drives cannot sync. A file that a power cut takes is posted again.
-            new.commit(sync=False)
+            replacement.commit(sync=False)
 
-    async def _run(self, work: Callable[[], T]) -> T:
+    async def _run_in_thread(self, work: Callable[[], T]) -> T:
         """Run work in a thread of its own: a pool's thread that hangs would keep the daemon from ending."""
         result: Future[T] = Future()
 
@@ -97,27 +106,29 @@ class Folder:
             except Exception as error:
                 result.set_exception(error)
 
-        def release(ended: asyncio.Future[T]) -> None:
-            ended.exception()  # The caller may have stopped waiting, and has reported that.
-            self._threads.release()
+        def release(future: asyncio.Future[T]) -> None:
+            future.exception()  # The caller may have stopped waiting, and has reported that.
+            self._thread_slots.release()
 
         try:
-            async with asyncio.timeout(PATIENCE_SECONDS):
-                await self._threads.acquire()
-                ended = asyncio.wrap_future(result)
-                ended.add_done_callback(release)
+            async with asyncio.timeout(TIMEOUT_SECONDS):
+                await self._thread_slots.acquire()
+                future = asyncio.wrap_future(result)
+                future.add_done_callback(release)
                 threading.Thread(target=run, name="mailbox folder", daemon=True).start()
-                await asyncio.wait((ended,))
-            return ended.result()
+                await asyncio.wait((future,))
+            return future.result()
         except (FileNotFoundError, NotADirectoryError) as error:
-            raise place.gone(self._address) from error
+            raise place.gone_error(self._address) from error
         except OSError as error:
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
-                raise place.full(self._address) from error
+                raise place.full_error(self._address) from error
             if isinstance(error, PermissionError) or error.errno == errno.EROFS:
-                raise place.denied(self._address) from error
+                raise place.denied_error(self._address) from error
             reason = error.strerror or "it does not answer"
-            raise PlaceError(Failure.UNREACHABLE, f'"{self._address}" cannot be used: {reason}') from error
+            raise PlaceError(
+                PlaceFailure.UNREACHABLE, f'"{self._address}" cannot be used: {reason}'
+            ) from error
 
 
 def _make_folder(path: Path) -> None:
@@ -126,12 +137,12 @@ def _make_folder(path: Path) -> None:
         system.share_like_folder(path)
 
 
-def _read(path: Path, most: int) -> bytes | None:
+def _read_file(path: Path, max_bytes: int) -> bytes | None:
     try:
-        facts = path.lstat()
-        if not stat.S_ISREG(facts.st_mode) or facts.st_size > most:
+        file_stat = path.lstat()
+        if not stat.S_ISREG(file_stat.st_mode) or file_stat.st_size > max_bytes:
             return None
         with os.fdopen(system.open_descriptor(path, follow_link=False), "rb") as file:
-            return file.read(facts.st_size)
+            return file.read(file_stat.st_size)
     except (FileNotFoundError, NotADirectoryError):
         return None

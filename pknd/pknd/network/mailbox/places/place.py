@@ -8,15 +8,15 @@ from typing import Protocol
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 
-ROOT = "pkn-mailbox"
+ROOT_FOLDER = "pkn-mailbox"
 """The subfolder of the user's place that has all files."""
-MARKER, MARKER_TEXT = ".pknignore", b"*\n"
+IGNORE_FILE, IGNORE_FILE_TEXT = ".pknignore", b"*\n"
 """Keeps older releases from publishing a mailbox that lies in a followed folder."""
 MAX_LISTED_FILES = 200_000
 """Most files of one listing, which stays in memory."""
 
 
-class Failure(StrEnum):
+class PlaceFailure(StrEnum):
     GONE = "gone"
     FULL = "full"
     TOO_LARGE = "too-large"
@@ -30,56 +30,62 @@ class Failure(StrEnum):
 
 
 _HINTS = {
-    Failure.GONE: "check that the drive is connected and the place is shared with you, or name it again",
-    Failure.FULL: "make room there",
-    Failure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
-    Failure.DENIED: "check that you may read, write and delete files there",
-    Failure.LOGIN: "check your access, or name it again with the right password; else pkn waits six hours",
-    Failure.UNREADABLE: "",
-    Failure.UNREACHABLE: "",
+    PlaceFailure.GONE: "check that the drive is connected and the place is shared with you, or name it again",
+    PlaceFailure.FULL: "make room there",
+    PlaceFailure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
+    PlaceFailure.DENIED: "check that you may read, write and delete files there",
+    PlaceFailure.LOGIN: "check your access, or name it again with the right password; else pkn waits six hours",
+    PlaceFailure.UNREADABLE: "",
+    PlaceFailure.UNREACHABLE: "",
 }
 
 
 class PlaceError(DomainError):
     """A failure of the storage. Its message names no password."""
 
-    def __init__(self, kind: Failure, message: str, hint: str = "") -> None:
-        code = ErrorCode.NO_ROOM if kind in (Failure.FULL, Failure.TOO_LARGE) else ErrorCode.UNREACHABLE
+    def __init__(self, kind: PlaceFailure, message: str, hint: str = "") -> None:
+        code = (
+            ErrorCode.NO_ROOM
+            if kind in (PlaceFailure.FULL, PlaceFailure.TOO_LARGE)
+            else ErrorCode.UNREACHABLE
+        )
         super().__init__(code, message, hint or _HINTS[kind])
         self.kind = kind
 
 
-def gone(address: str) -> PlaceError:
-    return PlaceError(Failure.GONE, f'"{address}" has no folder {ROOT}')
+def gone_error(address: str) -> PlaceError:
+    return PlaceError(PlaceFailure.GONE, f'"{address}" has no folder {ROOT_FOLDER}')
 
 
-def full(address: str) -> PlaceError:
-    return PlaceError(Failure.FULL, f'the storage "{address}" is full')
+def full_error(address: str) -> PlaceError:
+    return PlaceError(PlaceFailure.FULL, f'the storage "{address}" is full')
 
 
-def denied(address: str, *, is_login: bool = False) -> PlaceError:
+def denied_error(address: str, *, is_login: bool = False) -> PlaceError:
     return PlaceError(
-        Failure.LOGIN if is_login else Failure.DENIED, f'the storage "{address}" refuses access'
+        PlaceFailure.LOGIN if is_login else PlaceFailure.DENIED, f'the storage "{address}" refuses access'
     )
 
 
-def overfull(address: str) -> PlaceError:
+def too_many_files_error(address: str) -> PlaceError:
     return PlaceError(
-        Failure.FULL, f'"{address}" has too many files to list', f"move other programs' files out of {ROOT}"
+        PlaceFailure.FULL,
+        f'"{address}" has too many files to list',
+        f"move other programs' files out of {ROOT_FOLDER}",
     )
 
 
 class Place(Protocol):
-    """The files in `ROOT`. Each call ends in time, or raises `PlaceError`."""
+    """The files in `ROOT_FOLDER`. Each call ends in time, or raises `PlaceError`."""
 
     async def create(self) -> None:
-        """Make `ROOT` if it is missing, and prove that it can be written. No other call makes it."""
+        """Make `ROOT_FOLDER` if it is missing, and prove that it can be written. No other call makes it."""
 
     async def list(self) -> dict[str, int]:
         """List the names and sizes of all files."""
 
-    async def read(self, name: str, most: int) -> bytes | None:
-        """Read a file; None if it is missing, no plain file, or longer than `most` bytes."""
+    async def read(self, name: str, max_bytes: int) -> bytes | None:
+        """Read a file; None if it is missing, no plain file, or longer than `max_bytes` bytes."""
 
     async def write(self, name: str, data: bytes) -> None:
         """Write a file, in place of one with that name."""

@@ -17,20 +17,27 @@ from urllib.parse import quote, unquote_plus
 from yarl import URL
 
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MAX_LISTED_FILES, ROOT, Failure, PlaceError
-from pknd.network.mailbox.places.server import LISTING_BYTES, MAX_PAGES, Reply, Server, parse_size
+from pknd.network.mailbox.places.place import (
+    IGNORE_FILE,
+    IGNORE_FILE_TEXT,
+    MAX_LISTED_FILES,
+    ROOT_FOLDER,
+    PlaceError,
+    PlaceFailure,
+)
+from pknd.network.mailbox.places.server import MAX_LISTING_BYTES, MAX_PAGES, Reply, ServerClient, parse_size
 from pknd.storage.keys.logins import Login
 
-_REGION = re.compile(r"[a-z0-9-]{1,40}")
+_REGION_PATTERN = re.compile(r"[a-z0-9-]{1,40}")
 _REGION_IN_HOST = re.compile(r"s3[.-]([a-z0-9-]+)\.[^.]+\.")
-_FIRST_REGION = "us-east-1"
-_FULL = re.compile(r"Quota|StorageFull")
+_DEFAULT_REGION = "us-east-1"
+_STORAGE_FULL_PATTERN = re.compile(r"Quota|StorageFull")
 """Amazon has no such error, so each other server has its own code."""
-_WRONG_LOGIN = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
-_WANTS_HOST = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
+_WRONG_LOGIN_CODES = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
+_VIRTUAL_HOST_CODES = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
 _MAX_SKEW_MS = 5 * 60_000
 """Servers refuse a request that is dated 15 minutes off."""
-_TRIES = 4
+_MAX_TRIES = 4
 """One answer may correct the region, another the time, and a third the host."""
 
 
@@ -40,72 +47,72 @@ class S3:
     With `?style=virtual` it is `s3+https://BUCKET.HOST/FOLDER`.
     """
 
-    def __init__(self, url: URL, login: Login | None, server: Server, now: Callable[[], int]) -> None:
+    def __init__(self, url: URL, login: Login | None, server: ServerClient, now: Callable[[], int]) -> None:
         self._endpoint = None if url.scheme == "s3" else URL(str(url).removeprefix("s3+")).origin()
-        self._is_virtual = bool(self._endpoint) and "style" in url.query
-        parts, host = [one for one in url.parts[1:] if one], url.host or ""
-        if self._is_virtual:
+        self._is_virtual_hosted = bool(self._endpoint) and "style" in url.query
+        parts, host = [part for part in url.parts[1:] if part], url.host or ""
+        if self._is_virtual_hosted:
             bucket, _, host = host.partition(".")
             parts.insert(0, bucket)
         self._bucket, *folders = parts if self._endpoint else (host, *parts)
-        self._prefix = "".join(f"{folder}/" for folder in (*folders, ROOT))
-        in_host = self._endpoint and _REGION_IN_HOST.match(host)
-        self._region = url.query.get("region") or (in_host[1] if in_host else _FIRST_REGION)
+        self._prefix = "".join(f"{folder}/" for folder in (*folders, ROOT_FOLDER))
+        region_match = self._endpoint and _REGION_IN_HOST.match(host)
+        self._region = url.query.get("region") or (region_match[1] if region_match else _DEFAULT_REGION)
         self._login = login
         self._server = server
         self._now = now
         self._skew_ms = 0
 
     async def create(self) -> None:
-        await self.write(MARKER, MARKER_TEXT)
+        await self.write(IGNORE_FILE, IGNORE_FILE_TEXT)
 
     async def list(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
         query = {"list-type": "2", "prefix": self._prefix, "delimiter": "/", "encoding-type": "url"}
         for _ in range(MAX_PAGES):
-            reply = await self._request("GET", "", query=query, most=LISTING_BYTES)
-            self._server.check(reply, is_listing=True)
+            reply = await self._request("GET", "", query=query, max_bytes=MAX_LISTING_BYTES)
+            self._server.raise_for_status(reply, is_listing=True)
             token = await asyncio.to_thread(self._parse_page, reply, sizes)
             if len(sizes) > MAX_LISTED_FILES:
                 break
             if token is None:
                 # A bucket has no folders, so the mailbox exists while it has a file.
                 if not sizes:
-                    raise place.gone(self._server.address)
+                    raise place.gone_error(self._server.address)
                 return sizes
             query["continuation-token"] = token
-        raise place.overfull(self._server.address)
+        raise place.too_many_files_error(self._server.address)
 
-    async def read(self, name: str, most: int) -> bytes | None:
-        reply = await self._request("GET", self._prefix + name, most=most)
+    async def read(self, name: str, max_bytes: int) -> bytes | None:
+        reply = await self._request("GET", self._prefix + name, max_bytes=max_bytes)
         if reply.status == HTTPStatus.NOT_FOUND:
             return None
-        self._server.check(reply)
+        self._server.raise_for_status(reply)
         return reply.body
 
     async def write(self, name: str, data: bytes) -> None:
-        self._server.check(await self._request("PUT", self._prefix + name, data))
+        self._server.raise_for_status(await self._request("PUT", self._prefix + name, data))
 
     async def delete(self, name: str) -> None:
         reply = await self._request("DELETE", self._prefix + name)
         if reply.status != HTTPStatus.NOT_FOUND:
-            self._server.check(reply)
+            self._server.raise_for_status(reply)
 
     async def close(self) -> None:
         await self._server.close()
 
     async def _request(
-        self, method: str, key: str, data: bytes = b"", *, query: Mapping[str, str] = {}, most: int = 0
+        self, method: str, key: str, data: bytes = b"", *, query: Mapping[str, str] = {}, max_bytes: int = 0
     ) -> Reply:
         if self._login is None:
-            raise place.denied(self._server.address, is_login=True)
+            raise place.denied_error(self._server.address, is_login=True)
         digest = (await asyncio.to_thread(sha256, data)).hexdigest()
-        for _ in range(_TRIES):
+        for _ in range(_MAX_TRIES):
             url = self._url(key, query)
             headers = sign_request(
                 method, url, digest, self._login, self._region, self._now() + self._skew_ms
             )
-            reply = await self._server.request(method, url, headers, data, most)
+            reply = await self._server.request(method, url, headers, data, max_bytes)
             if reply.is_ok:
                 return reply
             if not (self._correct_region(reply) or self._correct_time(reply) or self._correct_host(reply)):
@@ -113,18 +120,18 @@ class S3:
         code = _error_field(reply, "Code")
         if code == "NoSuchBucket":
             message = f'the bucket "{self._bucket}" does not exist'
-            raise PlaceError(Failure.GONE, message, "make it there, or check the address")
-        if code in _WRONG_LOGIN:
-            raise place.denied(self._server.address, is_login=True)
+            raise PlaceError(PlaceFailure.GONE, message, "make it there, or check the address")
+        if code in _WRONG_LOGIN_CODES:
+            raise place.denied_error(self._server.address, is_login=True)
         if code == "EntityTooLarge":
             return replace(reply, status=HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
-        if _FULL.search(code):
-            raise place.full(self._server.address)
+        if _STORAGE_FULL_PATTERN.search(code):
+            raise place.full_error(self._server.address)
         return reply
 
     def _url(self, key: str, query: Mapping[str, str]) -> URL:
         """Write an address in the one spelling that a signature covers."""
-        if self._is_virtual:
+        if self._is_virtual_hosted:
             bucket = str(self._endpoint)
         elif self._endpoint is None and "." not in self._bucket:
             bucket = f"https://{self._bucket}.s3.{self._region}.amazonaws.com"
@@ -135,17 +142,21 @@ class S3:
 
     def _correct_region(self, reply: Reply) -> bool:
         region = reply.headers.get("x-amz-bucket-region") or _error_field(reply, "Region")
-        if region == self._region or not _REGION.fullmatch(region):
+        if region == self._region or not _REGION_PATTERN.fullmatch(region):
             return False
         self._region = region
         return True
 
     def _correct_host(self, reply: Reply) -> bool:
-        if self._endpoint and not self._is_virtual and _error_field(reply, "Code") in _WANTS_HOST:
+        if (
+            self._endpoint
+            and not self._is_virtual_hosted
+            and _error_field(reply, "Code") in _VIRTUAL_HOST_CODES
+        ):
             with suppress(ValueError):  # The bucket's name fits into no host's.
                 self._endpoint = self._endpoint.with_host(f"{self._bucket}.{self._endpoint.host}")
-                self._is_virtual = True
-            return self._is_virtual
+                self._is_virtual_hosted = True
+            return self._is_virtual_hosted
         return False
 
     def _correct_time(self, reply: Reply) -> bool:
@@ -169,13 +180,13 @@ class S3:
         if fields.get("IsTruncated") != "true":
             return None
         if not (token := fields.get("NextContinuationToken")):
-            raise self._server.no_listing()
+            raise self._server.bad_listing_error()
         return str(token)
 
 
 def _error_field(reply: Reply, name: str) -> str:
-    found = re.search(rf"<{name}>([\w.-]+)</".encode(), reply.body or b"")
-    return found[1].decode() if found else ""
+    match = re.search(rf"<{name}>([\w.-]+)</".encode(), reply.body or b"")
+    return match[1].decode() if match else ""
 
 
 def sign_request(method: str, url: URL, digest: str, login: Login, region: str, now: int) -> dict[str, str]:
@@ -183,11 +194,13 @@ def sign_request(method: str, url: URL, digest: str, login: Login, region: str, 
     time = datetime.fromtimestamp(now // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
     headers = {"host": url.host_port_subcomponent or "", "x-amz-content-sha256": digest, "x-amz-date": time}
     names, lines = ";".join(headers), "".join(f"{name}:{value}\n" for name, value in headers.items())
-    request = "\n".join((method, url.raw_path, url.raw_query_string, lines, names, digest))
+    canonical_request = "\n".join((method, url.raw_path, url.raw_query_string, lines, names, digest))
     scope = f"{time[:8]}/{region}/s3/aws4_request"
-    signed = "\n".join(("AWS4-HMAC-SHA256", time, scope, sha256(request.encode()).hexdigest()))
+    string_to_sign = "\n".join(
+        ("AWS4-HMAC-SHA256", time, scope, sha256(canonical_request.encode()).hexdigest())
+    )
     key = f"AWS4{login.password}".encode()
-    for part in (*scope.split("/"), signed):
+    for part in (*scope.split("/"), string_to_sign):
         key = hmac.digest(key, part.encode(), "sha256")
-    proof = f"Credential={login.user}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
-    return headers | {"Authorization": f"AWS4-HMAC-SHA256 {proof}"}
+    authorisation = f"Credential={login.user}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
+    return headers | {"Authorization": f"AWS4-HMAC-SHA256 {authorisation}"}

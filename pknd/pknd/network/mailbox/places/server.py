@@ -19,22 +19,22 @@ from pknd.formats.http_client.body import PACKED, BadBody, TooLong, read_body
 from pknd.formats.http_client.failures import broken, refused
 from pknd.network.channel.tunnels import ProxyFailed, find_tunnel
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.storage.config.settings import Config
 
-LISTING_BYTES = 64 * 1024 * 1024
+MAX_LISTING_BYTES = 64 * 1024 * 1024
 MAX_PAGES = 2000
 """Most pages of one listing. Servers put 100 to 1,000 names on each."""
-_ERROR_BYTES = 64 * 1024
-_TRIES = 4
-_PASSING = frozenset({408, 423, 429, 500, 502, 503, 504})
+_MAX_ERROR_BYTES = 64 * 1024
+_MAX_TRIES = 4
+_TRANSIENT_STATUSES = frozenset({408, 423, 429, 500, 502, 503, 504})
 _MAX_WAIT_SECONDS = 30
 """If a server asks for a longer pause, calls fail until it is over."""
 _MAX_BACKOFF_SECONDS = 3600
-_CONNECT_SECONDS = 15
-_SILENT_SECONDS = 60
+_CONNECT_TIMEOUT_SECONDS = 15
+_READ_TIMEOUT_SECONDS = 60
 _MIN_BYTES_PER_SECOND = 20_000
-_UNREACHED = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.ClientHttpProxyError)
+_CONNECT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.ClientHttpProxyError)
 
 
 @value_class
@@ -51,13 +51,13 @@ class Reply:
         return HTTPStatus.OK <= self.status < HTTPStatus.MULTIPLE_CHOICES
 
 
-class Server:
+class ServerClient:
     """`address` names the storage in messages. `random` returns a number below 1."""
 
     def __init__(self, address: str, config: Callable[[], Config], random: Callable[[], float]) -> None:
         self.address = address
         self._config = config
-        self._last_way: dict[object, URL | None] = {}
+        self._last_proxy: dict[object, URL | None] = {}
         """The proxy of the last answer, or None. It saves each request a lookup, or a dead proxy's delay."""
         self._random = random
         self._session: aiohttp.ClientSession | None = None
@@ -74,31 +74,31 @@ class Server:
         url: URL,
         headers: Mapping[str, str],
         data: bytes = b"",
-        most: int = 0,
+        max_bytes: int = 0,
         middlewares: tuple[aiohttp.ClientMiddlewareType, ...] = (),
     ) -> Reply:
-        """Send a request that is safe to repeat, and read at most `most` bytes of a good answer."""
+        """Send a request that is safe to repeat, and read at most `max_bytes` bytes of a good answer."""
         loop = asyncio.get_running_loop()
-        for tried in range(_TRIES):
+        for attempt in range(_MAX_TRIES):
             wait = self._paused_until - loop.time()
             if wait > _MAX_WAIT_SECONDS:
-                raise PlaceError(Failure.UNREACHABLE, f'"{self.address}" has asked for a pause')
+                raise PlaceError(PlaceFailure.UNREACHABLE, f'"{self.address}" has asked for a pause')
             await asyncio.sleep(max(wait, 0))
             try:
-                reply = await self._send(method, url, headers, data, most, middlewares)
+                reply = await self._send(method, url, headers, data, max_bytes, middlewares)
             except (aiohttp.ClientError, TimeoutError, BadBody, ValueError) as error:
                 # Back in the office, a firewall may accept a direct connection and then cut it.
-                self._last_way = {}
+                self._last_proxy = {}
                 failure = broken(url.host or "", error)
                 if isinstance(error, aiohttp.ClientConnectorError | TimeoutError):
                     break
             else:
-                if reply.status not in _PASSING:
+                if reply.status not in _TRANSIENT_STATUSES:
                     return reply
                 failure = refused(url.host or "", reply.status, reply.headers)
-            pause = min(failure.retry_after or 2**tried * (1 + self._random()) / 2, _MAX_BACKOFF_SECONDS)
-            self._paused_until = max(self._paused_until, loop.time() + pause)
-        raise PlaceError(Failure.UNREACHABLE, failure.message, failure.hint)
+            backoff = min(failure.retry_after or 2**attempt * (1 + self._random()) / 2, _MAX_BACKOFF_SECONDS)
+            self._paused_until = max(self._paused_until, loop.time() + backoff)
+        raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint)
 
     async def _send(
         self,
@@ -106,12 +106,12 @@ class Server:
         url: URL,
         headers: Mapping[str, str],
         data: bytes,
-        most: int,
+        max_bytes: int,
         middlewares: tuple[aiohttp.ClientMiddlewareType, ...],
     ) -> Reply:
         tls = await asyncio.to_thread(verifying_context)
         self._session = session = self._session or aiohttp.ClientSession(auto_decompress=False)
-        seconds = 2 * _SILENT_SECONDS + (len(data) + most) / _MIN_BYTES_PER_SECOND
+        total_timeout = 2 * _READ_TIMEOUT_SECONDS + (len(data) + max_bytes) / _MIN_BYTES_PER_SECOND
 
         async def send(proxy: URL | None) -> Reply:
             async with session.request(
@@ -124,26 +124,26 @@ class Server:
                 allow_redirects=False,
                 middlewares=middlewares,
                 timeout=aiohttp.ClientTimeout(
-                    seconds, sock_connect=_CONNECT_SECONDS, sock_read=_SILENT_SECONDS
+                    total_timeout, sock_connect=_CONNECT_TIMEOUT_SECONDS, sock_read=_READ_TIMEOUT_SECONDS
                 ),
             ) as response:
                 is_ok = response.status < HTTPStatus.MULTIPLE_CHOICES
                 try:
-                    body = await read_body(response, most if is_ok else _ERROR_BYTES)
+                    body = await read_body(response, max_bytes if is_ok else _MAX_ERROR_BYTES)
                 except TooLong:
                     body = None
                 link = response.links.get("next")
                 return Reply(response.status, response.headers, body, URL(link["url"]) if link else None)
 
         key = url.origin(), self._config().proxy, self._config().intranet
-        if key in self._last_way:
-            with suppress(*_UNREACHED):
-                return await send(self._last_way[key])
-        self._last_way = {}
-        reply, self._last_way[key] = await self._send_any_way(url, send)
+        if key in self._last_proxy:
+            with suppress(*_CONNECT_ERRORS):
+                return await send(self._last_proxy[key])
+        self._last_proxy = {}
+        reply, self._last_proxy[key] = await self._send_by_proxy_or_directly(url, send)
         return reply
 
-    async def _send_any_way(
+    async def _send_by_proxy_or_directly(
         self, url: URL, send: Callable[[URL | None], Awaitable[Reply]]
     ) -> tuple[Reply, URL | None]:
         """Go the way of a peer: by the proxy, and else directly, since a laptop leaves its office."""
@@ -159,26 +159,28 @@ class Server:
             except aiohttp.ClientSSLError:
                 raise
             except aiohttp.ClientHttpProxyError as error:
-                failure = tunnel.refusal(error.status)
-            except _UNREACHED:
-                failure = tunnel.failure("is not reachable")
-        with suppress(*_UNREACHED):
+                failure = tunnel.error_for_status(error.status)
+            except _CONNECT_ERRORS:
+                failure = tunnel.make_error("is not reachable")
+        with suppress(*_CONNECT_ERRORS):
             return await send(None), None
-        raise PlaceError(Failure.UNREACHABLE, str(failure), "check the setting proxy")
+        raise PlaceError(PlaceFailure.UNREACHABLE, str(failure), "check the setting proxy")
 
-    def check(self, reply: Reply, *, is_listing: bool = False) -> None:
+    def raise_for_status(self, reply: Reply, *, is_listing: bool = False) -> None:
         """Raise the `PlaceError` of a reply that is no success."""
         if reply.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE):
-            raise place.gone(self.address)
+            raise place.gone_error(self.address)
         if reply.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
-            raise place.denied(self.address, is_login=is_listing or reply.status == HTTPStatus.UNAUTHORIZED)
+            raise place.denied_error(
+                self.address, is_login=is_listing or reply.status == HTTPStatus.UNAUTHORIZED
+            )
         if reply.status == HTTPStatus.INSUFFICIENT_STORAGE:
-            raise place.full(self.address)
+            raise place.full_error(self.address)
         if reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
-            raise PlaceError(Failure.TOO_LARGE, f'the storage "{self.address}" refuses a large file')
+            raise PlaceError(PlaceFailure.TOO_LARGE, f'the storage "{self.address}" refuses a large file')
         if not reply.is_ok:
             failure = refused(f'"{self.address}"', reply.status, reply.headers)
-            raise PlaceError(Failure.UNREACHABLE, failure.message, failure.hint or "check the address")
+            raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint or "check the address")
 
     def parse_listing(self, reply: Reply, root: str) -> Iterator[Any]:
         """Yield the children of a listing's root element, one at a time; blocking.
@@ -186,7 +188,7 @@ class Server:
         A hotel's login page or half a listing must never pass for a mailbox that has lost files.
         """
         if reply.body is None:
-            raise place.overfull(self.address)
+            raise place.too_many_files_error(self.address)
         try:
             for _, element in etree.iterparse(io.BytesIO(reply.body), resolve_entities=False):
                 if (parent := element.getparent()) is None:
@@ -196,12 +198,12 @@ class Server:
                     yield element
                     element.clear()
         except (etree.XMLSyntaxError, ValueError) as error:
-            raise self.no_listing() from error
-        raise self.no_listing()
+            raise self.bad_listing_error() from error
+        raise self.bad_listing_error()
 
-    def no_listing(self) -> PlaceError:
+    def bad_listing_error(self) -> PlaceError:
         message = f'"{self.address}" did not answer with a whole list of files'
-        return PlaceError(Failure.UNREACHABLE, message, "check the address")
+        return PlaceError(PlaceFailure.UNREACHABLE, message, "check the address")
 
 
 def parse_size(text: str | None) -> int | None:

@@ -8,7 +8,7 @@ from typing import Protocol
 from pkn_protocol.records.ids import Cid, cid_digest
 
 
-class Receiving(Protocol):
+class BlockSink(Protocol):
     """Used by one thread at a time; others may look at `length` and `had`."""
 
     @property
@@ -42,7 +42,7 @@ class Receiving(Protocol):
         ...
 
 
-class InMemory:
+class MemorySink:
     """For blocks that are worked on at once: manifests, short texts."""
 
     def __init__(self) -> None:

@@ -21,9 +21,9 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.network.mailbox.letters import Opened
+from pknd.network.mailbox.letters import OpenedLetter
 from pknd.network.mailbox.state import MailboxDependencies
-from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.storage import MailboxStorage
 from pknd.social.circles.continuations import follow
 from pknd.social.circles.returns import needs_admin
 from pknd.social.circles.seats import admit_guest, let_leave
@@ -36,35 +36,45 @@ from pknd.storage.store.social.teams import team_from, team_of
 
 
 def find_team(
-    saved: SavedMailbox, known: Sequence[str], letters: Sequence[Opened], me: AuthorId
+    saved: SavedMailbox, known_circles: Sequence[str], letters: Sequence[OpenedLetter], me: AuthorId
 ) -> str | None:
     """Find the team of an invitation, or that which the user has named. Raises DomainError."""
     if saved.invitation:
-        link, circles = read_invitation(saved.invitation), [*known, *(one.letter.circle for one in letters)]
-        return next((one for one in circles if pin_of(link.secret, one) == link.pin), None)
-    named = [one for one in letters if (name_in(one.letter.circle) or "").casefold() == saved.name.casefold()]
+        link, circles = (
+            read_invitation(saved.invitation),
+            [*known_circles, *(opened.letter.circle for opened in letters)],
+        )
+        return next((circle for circle in circles if pin_of(link.secret, circle) == link.pin), None)
+    matching = [
+        opened
+        for opened in letters
+        if (name_in(opened.letter.circle) or "").casefold() == saved.name.casefold()
+    ]
     # Anybody who can write there could invent a team of that name, but no letter of the user's.
-    found = {one.letter.circle for one in [one for one in named if one.cover.author == me] or named}
-    if len(found) > 1:
-        message = f'"{saved.address}" has {len(found)} teams called "{saved.name}"'
+    candidates = {
+        opened.letter.circle
+        for opened in [opened for opened in matching if opened.cover.author == me] or matching
+    }
+    if len(candidates) > 1:
+        message = f'"{saved.address}" has {len(candidates)} teams called "{saved.name}"'
         raise DomainError(ErrorCode.AMBIGUOUS, message, "join with an admin's invitation")
-    return next(iter(found), None)
+    return next(iter(candidates), None)
 
 
-async def take_part(around: MailboxDependencies, storage: Storage, circle: str) -> None:
+async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, circle: str) -> None:
     """Enter the team that the user has named, under the admins whom their last letter followed."""
-    me = around.env.keys.author
-    own = [
-        one.cover
-        for one in storage.entries
-        if one.kind is FileKind.LETTER and one.cover and one.cover.author == me
+    me = deps.env.keys.author
+    own_covers = [
+        entry.cover
+        for entry in storage.entries
+        if entry.kind is FileKind.LETTER and entry.cover and entry.cover.author == me
     ]
 
     def work(db: sqlite3.Connection) -> None:
         if circle in choices_of_circles(db):
             return
         team = team_of(db, circle)
-        for cover in sorted(own, key=lambda one: -one.time):
+        for cover in sorted(own_covers, key=lambda cover: -cover.time):
             if team and cover.secret in team.log:
                 break
             if team_from(db, circle, cover.secret):
@@ -73,30 +83,30 @@ async def take_part(around: MailboxDependencies, storage: Storage, circle: str) 
         if team and me in team.people:
             choose_circle(db, circle, is_in=True)
 
-    await around.env.store.write(work)
-    await around.people.circles_changed(())
+    await deps.env.store.write(work)
+    await deps.people.circles_changed(())
 
 
-async def knock(around: MailboxDependencies, storage: Storage, mailbox: SavedMailbox) -> bool:
+async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mailbox: SavedMailbox) -> bool:
     """Enter the team of an invitation, or knock until an admin answers. Return whether that goes on."""
-    env, view = around.env, around.people.view
+    env, view = deps.env, deps.people.view
     invitations = await env.store.read(partial(saved_invitations, own=False))
-    saved = next((one for one in invitations if one.text == mailbox.invitation), None)
+    saved = next((invitation for invitation in invitations if invitation.text == mailbox.invitation), None)
     if saved is None or saved.joined or saved.ended:
         return False
-    if mailbox.circle and await around.joining.enter_unconnected(saved, mailbox.circle):
+    if mailbox.circle and await deps.joiner.join_via_mailbox(saved, mailbox.circle):
         return False
     link = saved.content
     key = link_key(link.secret).public
     await storage.read_messages([key])
     knocks = own_knocks(storage.entries, key, env.keys.device)
-    for said in (one.message for one in storage.entries):
+    for message in (entry.message for entry in storage.entries):
         if (
-            isinstance(said, Refusal)
-            and said.knock in knocks
-            and pin_of(link.secret, said.circle) == link.pin
+            isinstance(message, Refusal)
+            and message.knock in knocks
+            and pin_of(link.secret, message.circle) == link.pin
         ):
-            await around.joining.note_refusal(saved, said.state)
+            await deps.joiner.on_knock_refused(saved, message.state)
             await storage.delete(knocks)
             return False
     if not knocks and not env.store.pause.holds(f"invitation {saved.number}"):
@@ -113,48 +123,50 @@ def late_guests(shelf: Shelf) -> dict[AuthorId, LateGuest]:
     """Find the newcomers who wait for this admin's command, since their link has expired."""
     team = shelf.here.team
     return {
-        cover.author: LateGuest(did_key(cover.author), said.name, team.links[cover.secret][0] + KEPT_MS)
-        for _, cover, said in open_knocks(shelf)
+        cover.author: LateGuest(did_key(cover.author), request.name, team.links[cover.secret][0] + KEPT_MS)
+        for _, cover, request in open_knocks(shelf)
         if is_late(team, cover.secret, shelf.here.now)
         if cover.author not in team.people and not needs_admin(team, cover.author)
     }
 
 
 async def answer_requests(
-    around: MailboxDependencies, storage: Storage, shelf: Shelf, decided: Mapping[AuthorId, bool] = {}
+    deps: MailboxDependencies, storage: MailboxStorage, shelf: Shelf, decisions: Mapping[AuthorId, bool] = {}
 ) -> None:
     """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
-    env, here, is_changed, records = around.env, shelf.here, False, list[Record]()
+    env, local_state, is_changed, records = deps.env, shelf.here, False, list[Record]()
 
-    def admit(db: sqlite3.Connection, cover: Cover, said: Knock) -> Decision:
-        guest, team = cover.author, team_of(db, here.team.id) or here.team
+    def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> Decision:
+        guest, team = cover.author, team_of(db, local_state.team.id) or local_state.team
         may_wait = is_late(team, cover.secret, env.now())
         if may_wait and guest in team.people:
             decision: Decision = JoinState.ADMITTED, None
-        elif may_wait and guest not in decided and not needs_admin(team, guest):
+        elif may_wait and guest not in decisions and not needs_admin(team, guest):
             decision = JoinState.NOT_NOW, None
         else:
-            is_excused = may_wait and decided.get(guest, True)
-            decision = admit_guest(db, env, team.id, cover.secret, guest, said.name, is_excused=is_excused)
+            is_excused = may_wait and decisions.get(guest, True)
+            decision = admit_guest(db, env, team.id, cover.secret, guest, request.name, is_excused=is_excused)
         if decision[0] is JoinState.ADMITTED:
-            ingest(db, decode_record(said.device_record), now=env.now())
+            ingest(db, decode_record(request.device_record), now=env.now())
         return decision
 
     try:
-        for name, cover, said in open_knocks(shelf):
-            if cover.author in around.people.view.blocked:
+        for name, cover, request in open_knocks(shelf):
+            if cover.author in deps.people.view.blocked:
                 continue
-            state, written = await env.store.write(partial(admit, cover=cover, said=said))
+            state, written = await env.store.write(partial(admit, cover=cover, request=request))
             is_changed, records = is_changed or written is not None, records + (written or [])
             if state in FINAL_STATES:
-                own = Cover(cover.secret, here.me, here.device, here.now)
-                await storage.post_message(FileKind.REFUSAL, own, Refusal(here.team.id, name, state))
+                own_cover = Cover(cover.secret, local_state.me, local_state.device, local_state.now)
+                await storage.post_message(
+                    FileKind.REFUSAL, own_cover, Refusal(local_state.team.id, name, state)
+                )
         for person in leavers(shelf):
             _, written = await env.store.write(
-                partial(let_leave, env=env, audience=here.team.id, person=person)
+                partial(let_leave, env=env, audience=local_state.team.id, person=person)
             )
             is_changed, records = is_changed or written is not None, records + (written or [])
     finally:
         if is_changed:
-            await around.people.circles_changed(records)
-            await around.people.release_circles([here.team.id])
+            await deps.people.circles_changed(records)
+            await deps.people.release_circles([local_state.team.id])

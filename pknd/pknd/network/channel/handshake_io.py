@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 
 
-async def greet_server(socket: FrameSocket, handshake: ClientHandshake) -> PeerAuthenticated:
+async def run_client_handshake(socket: FrameSocket, handshake: ClientHandshake) -> PeerAuthenticated:
     """Who the listening side is.
 
     Raises:
@@ -26,13 +26,13 @@ async def greet_server(socket: FrameSocket, handshake: ClientHandshake) -> PeerA
         await _send(socket, result)
 
 
-async def greet_client(
+async def run_server_handshake(
     socket: FrameSocket,
     handshake: ServerHandshake,
-    check: Callable[[PeerAuthenticated], None],
+    check_peer: Callable[[PeerAuthenticated], None],
     check_claim: Callable[[AuthorId], Awaitable[None]],
 ) -> PeerAuthenticated:
-    """Who the dialling side is; `check` may refuse it with a ChannelError before it is welcomed.
+    """Who the dialling side is; `check_peer` may refuse it with a ChannelError before it is welcomed.
 
     `check_claim` may do so before this side has named its author.
 
@@ -44,13 +44,13 @@ async def greet_client(
         if isinstance(message, Hello):
             await check_claim(message.author)
         if peer is not None:
-            check(peer)
+            check_peer(peer)
         await _send(socket, answer)
         if peer is not None:
             return peer
 
 
-async def refuse(socket: FrameSocket, error: BaseException) -> str:
+async def close_failed_handshake(socket: FrameSocket, error: BaseException) -> str:
     """End a connection whose handshake failed; the reason in words."""
     if isinstance(error, ChannelError):
         await socket.close(error.code, error.reason)
@@ -59,7 +59,7 @@ async def refuse(socket: FrameSocket, error: BaseException) -> str:
         await socket.close(CloseCode.TOO_SLOW, "the handshake took too long")
         return "the handshake took too long"
     if isinstance(error, SocketEnded):
-        await socket.close(CloseCode.GOING_AWAY, "", say=False)
+        await socket.close(CloseCode.GOING_AWAY, "", notify_peer=False)
         return "it went away during the handshake"
     socket.abort()
     return type(error).__name__

@@ -35,37 +35,37 @@ class Transfer(Protocol):
 @dataclass(slots=True, eq=False)
 class _Job:
     transfer: Transfer
-    ended: asyncio.Future[bool]
+    future: asyncio.Future[bool]
     timer: asyncio.TimerHandle | None = None
-    began: float | None = None
+    started_at: float | None = None
     """On the monotonic clock; None while it waits for a thread."""
     result: bool | Exception = False
-    is_over: bool = False
-    is_late: bool = False
+    is_finished: bool = False
+    is_timed_out: bool = False
 
 
 @dataclass(slots=True)
-class _Queue:
+class _SourceQueue:
     waiting: deque[_Job] = field(default_factory=deque)
     threads: int = 0
 
 
-class Lanes:
+class TransferPool:
     """At most `threads` transfers at a time. Used from one event loop."""
 
     def __init__(self, threads: int, seconds: float) -> None:
         self._executor: ThreadPoolExecutor = background_threads(threads, "pkn-bulk")
-        self._seconds = seconds
+        self._timeout_s = seconds
         self._lock = threading.Lock()
-        self._queues: dict[Hashable, _Queue] = {}
+        self._queues: dict[Hashable, _SourceQueue] = {}
         self._running: set[_Job] = set()
-        self._settled: list[_Job] = []
-        self._without_thread = 0
+        self._finished_jobs: list[_Job] = []
+        self._queued_workers = 0
         """Lanes that could work if they had a thread."""
         self._closed = False
 
-    async def run(self, source: Hashable, transfer: Transfer, *, at_once: int) -> bool:
-        """Have a transfer run, beside fewer than `at_once` others from that source. When this returns or
+    async def run(self, source: Hashable, transfer: Transfer, *, concurrency: int) -> bool:
+        """Have a transfer run, beside fewer than `concurrency` others from that source. When this returns or
         raises, cancelled or not, no thread works on it any more.
 
         Raises:
@@ -73,17 +73,17 @@ class Lanes:
         """
         loop = asyncio.get_running_loop()
         job = _Job(transfer, loop.create_future())
-        self._put(source, job, at_once)
-        job.timer = loop.call_later(self._seconds, self._look, job)
+        self._enqueue(source, job, concurrency)
+        job.timer = loop.call_later(self._timeout_s, self._check_timeout, job)
         try:
-            return await job.ended
+            return await job.future
         except asyncio.CancelledError:
             if not self._withdraw(source, job):
                 transfer.abort()
-                if not job.is_over:
-                    job.ended = loop.create_future()
-                    job.ended.add_done_callback(_heard)
-                    await over(job.ended)
+                if not job.is_finished:
+                    job.future = loop.create_future()
+                    job.future.add_done_callback(_ignore_exception)
+                    await over(job.future)
             raise
         finally:
             job.timer.cancel()
@@ -96,15 +96,15 @@ class Lanes:
                 job.transfer.abort()
         await asyncio.to_thread(self._executor.shutdown)
 
-    def _put(self, source: Hashable, job: _Job, at_once: int) -> None:
+    def _enqueue(self, source: Hashable, job: _Job, concurrency: int) -> None:
         with self._lock:
             if self._closed:
                 raise ConnectionClosed("stopping")
-            queue = self._queues.setdefault(source, _Queue())
+            queue = self._queues.setdefault(source, _SourceQueue())
             queue.waiting.append(job)
-            if queue.threads < at_once:
+            if queue.threads < concurrency:
                 queue.threads += 1
-                self._submit(source, queue)
+                self._submit_worker(source, queue)
 
     def _withdraw(self, source: Hashable, job: _Job) -> bool:
         """Take a transfer back that has not begun; whether that was in time."""
@@ -115,37 +115,41 @@ class Lanes:
             queue.waiting.remove(job)
             return True
 
-    def _look(self, job: _Job) -> None:
+    def _check_timeout(self, job: _Job) -> None:
         """Waiting for a thread is not the source's slowness: only the time since it began counts."""
-        if job.ended.done():
+        if job.future.done():
             return
-        left = self._seconds if job.began is None else job.began + self._seconds - time.perf_counter()
-        if left > 0:
-            job.timer = asyncio.get_running_loop().call_later(left, self._look, job)
+        seconds_left = (
+            self._timeout_s
+            if job.started_at is None
+            else job.started_at + self._timeout_s - time.perf_counter()
+        )
+        if seconds_left > 0:
+            job.timer = asyncio.get_running_loop().call_later(seconds_left, self._check_timeout, job)
             return
-        job.is_late = True
+        job.is_timed_out = True
         job.transfer.abort()
 
-    def _submit(self, source: Hashable, queue: _Queue) -> None:
-        self._without_thread += 1
-        self._executor.submit(self._work, source, queue)
+    def _submit_worker(self, source: Hashable, queue: _SourceQueue) -> None:
+        self._queued_workers += 1
+        self._executor.submit(self._run_worker, source, queue)
 
-    def _work(self, source: Hashable, queue: _Queue) -> None:
+    def _run_worker(self, source: Hashable, queue: _SourceQueue) -> None:
         with self._lock:
-            self._without_thread -= 1
-        while (job := self._next(source, queue)) is not None:
+            self._queued_workers -= 1
+        while (job := self._take_next_job(source, queue)) is not None:
             try:
                 job.result = job.transfer.run()
             except Exception as error:
                 job.result = error
-            self._tell(job)
+            self._report_finished(job)
             with self._lock:
-                if self._without_thread and not self._closed:
+                if self._queued_workers and not self._closed:
                     # With more sources than there are threads for, each has its turn.
-                    self._submit(source, queue)
+                    self._submit_worker(source, queue)
                     return
 
-    def _next(self, source: Hashable, queue: _Queue) -> _Job | None:
+    def _take_next_job(self, source: Hashable, queue: _SourceQueue) -> _Job | None:
         with self._lock:
             if not queue.waiting:
                 queue.threads -= 1
@@ -153,37 +157,37 @@ class Lanes:
                     del self._queues[source]
                 return None
             job = queue.waiting.popleft()
-            job.began = time.perf_counter()
+            job.started_at = time.perf_counter()
             self._running.add(job)
             if self._closed:
                 job.transfer.abort()
             return job
 
-    def _tell(self, job: _Job) -> None:
+    def _report_finished(self, job: _Job) -> None:
         with self._lock:
             self._running.discard(job)
-            self._settled.append(job)
-            is_first = len(self._settled) == 1
+            self._finished_jobs.append(job)
+            is_first = len(self._finished_jobs) == 1
         if is_first:
             # Those that end until the loop gets round to it are told together.
             with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
-                job.ended.get_loop().call_soon_threadsafe(self._settle)
+                job.future.get_loop().call_soon_threadsafe(self._resolve_futures)
 
-    def _settle(self) -> None:
+    def _resolve_futures(self) -> None:
         with self._lock:
-            settled, self._settled = self._settled, []
-        for job in settled:
-            job.is_over = True
-            if job.ended.done():
+            finished_jobs, self._finished_jobs = self._finished_jobs, []
+        for job in finished_jobs:
+            job.is_finished = True
+            if job.future.done():
                 continue
             if isinstance(job.result, bool):
-                job.ended.set_result(job.result)
-            elif job.is_late:
-                job.ended.set_exception(ConnectionClosed("blocks cannot be had: too slow"))
+                job.future.set_result(job.result)
+            elif job.is_timed_out:
+                job.future.set_exception(ConnectionClosed("blocks cannot be had: too slow"))
             else:
-                job.ended.set_exception(job.result)
+                job.future.set_exception(job.result)
 
 
-def _heard(ended: asyncio.Future[bool]) -> None:
+def _ignore_exception(future: asyncio.Future[bool]) -> None:
     """What nobody waits for any more is no error."""
-    ended.exception()
+    future.exception()
