@@ -19,7 +19,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.query import parse_query
-from pkn_protocol.search.scoring import claimed_score, relevance_of
+from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import statistics_of
@@ -97,7 +97,9 @@ class Share:
         wanted = Filter(now=NOW)
         found = matcher.match(matcher.parse_query(text, wanted, TOP, as_typed=True), wanted, TOP)
         return {
-            hit.stored.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), weight)
+            hit.stored.record.id: relevance_to_score(
+                score_to_relevance(hit.rank.score, found.statistics), weight
+            )
             for hit in found.hits[:TOP]
         }
 

@@ -22,7 +22,7 @@ from bench.sizes import sized
 from pkn_protocol.control.items import PUBLISH, PublishRequest
 from pkn_protocol.control.query import QUERY, QueryRequest
 from pkn_protocol.control.status import STATUS
-from pkn_protocol.search.meaning import FAR_HITS
+from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import fingerprint
@@ -34,7 +34,9 @@ _BARE_BATCH = 10
 
 
 def run() -> Iterator[Figure]:
-    texts = [text.partition("\n")[::2] for text in notes(_ROUNDS * FAR_HITS, size=1000).values()]
+    texts = [
+        text.partition("\n")[::2] for text in notes(_ROUNDS * MAX_EMBEDDED_REMOTE_HITS, size=1000).values()
+    ]
     # Each question finds its own thirty notes, so none of them is embedded yet.
     rounds = {f"what about flow{number} here": texts[number::_ROUNDS] for number in range(_ROUNDS)}
     with TemporaryDirectory(prefix="pkn-bench-") as folder:
@@ -81,7 +83,7 @@ def _measure(asker: Node, rounds: dict[str, list[tuple[str, str]]]) -> Iterator[
             again += search(question) - by_words
             summaries = [[title, excerpt_of(text, title)] for title, text in texts]
             before = _cpu_seconds(model)
-            for start in range(0, FAR_HITS, _BARE_BATCH):
+            for start in range(0, MAX_EMBEDDED_REMOTE_HITS, _BARE_BATCH):
                 embedder.embed(summaries[start : start + _BARE_BATCH])
             bare += _cpu_seconds(model) - before
     for name, seconds in (("ordering 30 far results", first), ("the same search again", again)):

@@ -59,7 +59,7 @@ def _analyse(text: str) -> _Text:
     title, _, body = text.partition("\n")
     stems = read_stems(text, "en")
     item = Item(title, lang="en", excerpt=body[:200], sketch=make_sketch(stems.analysed))
-    return text, item, index_text(text, stems, "en", title=title, excerpt=item.excerpt, seen=None)
+    return text, item, index_text(text, stems, "en", title=title, excerpt=item.excerpt, strip_markup=None)
 
 
 def _write(

@@ -13,11 +13,11 @@ from typing import Any
 
 from bench.report import Figure
 from pkn_protocol.mailbox import bodies, writing
-from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, CatalogueEntry, Contents, FileStatus
-from pkn_protocol.mailbox.files import FileKind, FileSigner, name_of, seal_file
+from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, CatalogueEntry, FileStatus, PackContents
+from pkn_protocol.mailbox.files import FileKind, FileSigner, make_file_name, seal_file
 from pkn_protocol.mailbox.parts import part_names
 from pkn_protocol.mailbox.receipts import plan_receipt
-from pkn_protocol.mailbox.shelf import Holding, MailboxLocalState, Shelf
+from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState, MailboxSnapshot
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Payload, Record
 from pkn_protocol.records.payload import stored_size
@@ -56,7 +56,7 @@ class _Year:
     def __init__(self, pages: Sequence[tuple[int, int]]) -> None:
         self.pages, self.chance, self.now = pages, random.Random(1), NOW
         self.entries: dict[str, CatalogueEntry] = {}
-        self.held: dict[Cid, Holding] = {}
+        self.held: dict[Cid, LocalRecord] = {}
         self.arrivals: dict[Cid, int] = {}
         self.records: dict[AuthorId, Record] = {}
         self.devices: dict[AuthorId, list[DeviceId]] = {}
@@ -113,7 +113,7 @@ class _Year:
             part_names(self.team.id, Payload("", payload, cid, _SECRET)) if payload == _FILE_BYTES else None
         )
         # Whose record it is decides only who waits, and here it is always the writer's turn.
-        self.held[cid] = Holding(self.epoch, record if parts else record + payload, False, True, parts)
+        self.held[cid] = LocalRecord(self.epoch, record if parts else record + payload, False, True, parts)
 
     def _erase(self) -> None:
         cid = self.chance.choice(list(self.held))
@@ -128,13 +128,19 @@ class _Year:
         self.now += 30 * MINUTE_MS
         me, seed, records = person.author, self.chance.randbytes(32), self.records.values()
         here = MailboxLocalState(
-            self.team, me, self.devices[me][0], self.now, self.held, self.devices, arrivals=self.arrivals
+            self.team,
+            me,
+            self.devices[me][0],
+            self.now,
+            self.held,
+            self.devices,
+            change_arrivals=self.arrivals,
         )
-        signer, shelf = FileSigner(person.device, self.records[me].block), Shelf(here, self.entries)
-        self.entries |= {one.name: one for one in writing.mark_void(shelf)}
+        signer, shelf = FileSigner(person.device, self.records[me].block), MailboxSnapshot(here, self.entries)
+        self.entries |= {one.name: one for one in writing.update_void_times(shelf)}
         for name in writing.plan_deletions(shelf):
             del self.entries[name]
-        shelf = Shelf(here, self.entries)
+        shelf = MailboxSnapshot(here, self.entries)
         for plan in writing.plan_letters(shelf):
             letter = bodies.Letter(
                 self.team.id, [one.block for one in self.team.log.changes], [one.block for one in records]
@@ -149,21 +155,23 @@ class _Year:
         for pack in posting.packs:
             cover, ids = here.make_cover(pack.replaces), frozenset(pack.records)
             body = bodies.write_pack(
-                bodies.Pack([(bytes(self.held[one].size), b"") for one in ids], pack.gone)
+                bodies.Pack([(bytes(self.held[one].size), b"") for one in ids], pack.erasures)
             )
             data = seal_file(
                 FileKind.PACK, cover, body, signer, self.chance.randbytes(32), secrets=[_SECRET] * 2
             )
-            self._put(FileKind.PACK, data, cover=cover, contents=Contents(pack.epoch, ids, ids, pack.gone))
+            self._put(
+                FileKind.PACK, data, cover=cover, contents=PackContents(pack.epoch, ids, ids, pack.erasures)
+            )
         for cid in posting.parts:
             [name] = self.held[cid].parts or list[str]()
             self.entries[name] = CatalogueEntry(
                 name, FileKind.PART, stored_size(_FILE_BYTES, sealed=True), self.now
             )
-        if receipt := plan_receipt(Shelf(here, self.entries)):
+        if receipt := plan_receipt(MailboxSnapshot(here, self.entries)):
             data = seal_file(FileKind.RECEIPT, receipt[0], [bodies.write_message(receipt[1])], signer, seed)
             self._put(FileKind.RECEIPT, data, cover=receipt[0], message=receipt[1])
 
     def _put(self, kind: FileKind, data: bytes, **fields: Any) -> None:
-        name = name_of(kind, data)
+        name = make_file_name(kind, data)
         self.entries[name] = CatalogueEntry(name, kind, len(data), self.now, FileStatus.OPEN, **fields)

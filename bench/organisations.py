@@ -183,7 +183,7 @@ def simulate() -> tuple[int, float]:
     devices = [DeviceId(bytes([number]) * 32) for number in range(_SIMULATED)]
     fan, now, coming = FanOut(10, {}), 0.0, list[tuple[float, DeviceId, bool]]()
     effects = fan.start(
-        [PeerCandidate(one, AuthorId(one), 1, 0, True, RTT_MS, beyond=True) for one in devices], now
+        [PeerCandidate(one, AuthorId(one), 1, 0, True, RTT_MS, knows_others=True) for one in devices], now
     )
     while not fan.finished:
         for ask in (one for one in effects if isinstance(one, AskPeer)):

@@ -19,7 +19,7 @@ from functools import cache
 from itertools import accumulate
 
 from bench.report import Figure, Skipped
-from pkn_protocol.text.passages import Passages, Span
+from pkn_protocol.text.passages import QuotableText, Span
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.html.passages import words_of
 from pknd.formats.html.rendering import markdown_html
@@ -37,7 +37,7 @@ class Version:
     """A page's words, each with the number of its sentence and its place in the text."""
 
     def __init__(self, text: str) -> None:
-        self.passages = Passages(text)
+        self.passages = QuotableText(text)
         parts = _SENTENCE_END.split(self.passages.text)
         self.sentences = sentences = [words for one in parts if (words := tuple(one.split()))]
         self.words = [word for one in sentences for word in one]

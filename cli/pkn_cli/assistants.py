@@ -17,7 +17,7 @@ from pkn_cli.output.amounts import date
 from pkn_cli.text_parts import start_of_passage
 from pkn_client import Error, NotRunning
 from pkn_client.calls import Caller, read
-from pkn_protocol.amounts import clock
+from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.circles import CIRCLES
 from pkn_protocol.control.collections import TREE, TreeRequest
 from pkn_protocol.control.comments import Comment
@@ -346,7 +346,11 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         "kind": item.kind,
         "tags": item.tags,
         "passage": (isinstance(item, Hit) and item.passage) or item.excerpt,
-        **({"at": clock(item.seconds)} if isinstance(item, Hit) and item.seconds is not None else {}),
+        **(
+            {"at": format_duration(item.seconds)}
+            if isinstance(item, Hit) and item.seconds is not None
+            else {}
+        ),
         **({"by_meaning": True} if isinstance(item, Hit) and item.by_meaning else {}),
         **_citation(item.item, item.time, item.audience),
         **({"verdicts": list(map(_verdict, item.verdicts))} if item.verdicts else {}),
@@ -355,7 +359,7 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
 
 def _spoken_line(paragraph: TimedParagraph) -> str:
     speaker = f"{paragraph.speaker}: " if paragraph.speaker else ""
-    return f"[{clock(paragraph.seconds)}] {speaker}{paragraph.text}"
+    return f"[{format_duration(paragraph.seconds)}] {speaker}{paragraph.text}"
 
 
 def _unshown(item: ItemDetail) -> JsonObject:

@@ -9,7 +9,7 @@ import click
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import sanitized
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.work import ImportSummary
 
 _NAMED = 4
@@ -47,4 +47,4 @@ def folder_lines(summary: ImportSummary) -> Iterator[str]:
 
 
 def some_names(names: list[str]) -> str:
-    return sanitized(short_list(names, _NAMED))
+    return sanitized(summarise_names(names, _NAMED))

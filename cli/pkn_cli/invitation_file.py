@@ -7,7 +7,12 @@ from pathlib import Path
 
 from pkn_cli.descriptors import is_descriptor
 from pkn_cli.failures import Failure, no_file
-from pkn_protocol.invitations.message import MAX_FILE_BYTES, SUFFIX, Message, decode_file
+from pkn_protocol.invitations.message import (
+    INVITATION_FILE_SUFFIX,
+    MAX_FILE_BYTES,
+    InvitationMessage,
+    decode_file,
+)
 from pkn_system import system
 
 
@@ -22,12 +27,12 @@ def read_invitation_file(path: Path) -> str:
         raise Failure("system", f"{path} cannot be read: {error.strerror}", "save it again") from None
 
 
-def write_invitation_file(place: Path, message: Message) -> Path:
+def write_invitation_file(place: Path, message: InvitationMessage) -> Path:
     """Write a message into a folder, or under a name that gets the suffix. Raises OSError."""
     if place.is_dir():
         place /= message.file_name
-    elif place.suffix.lower() != SUFFIX:
-        place = place.with_name(place.name + SUFFIX)
+    elif place.suffix.lower() != INVITATION_FILE_SUFFIX:
+        place = place.with_name(place.name + INVITATION_FILE_SUFFIX)
     with os.fdopen(system.open_descriptor(place, os.O_WRONLY | os.O_CREAT | os.O_TRUNC), "wb") as file:
         file.write(message.text.encode())
     return place

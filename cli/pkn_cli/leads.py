@@ -14,7 +14,7 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_protocol.control.status import (
     GIVE_LEADS,
-    PARTNERS_LEARN,
+    GIVE_LEADS_WARNING,
     SET_SETTING,
     STATUS,
     LeadsState,
@@ -30,17 +30,17 @@ def note_leads(app: App, status: Status | None = None, *, may_ask: bool = True) 
         return
     # A script that reads the output may run on a terminal, and did not stop here before the upgrade.
     if leads.gives is None and may_ask and can_ask() and is_terminal(sys.stdout):
-        app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
+        app.note(f"pkn can name your friends to others. {GIVE_LEADS_WARNING}")
         answer = "true" if click.confirm("Name your friends?", err=True) else "false"
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
         other = "false" if answer == "true" else "true"
         app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, other)}")
     elif is_due(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
         if leads.gives:
-            app.note(f"pkn names your friends to others. {PARTNERS_LEARN}")
+            app.note(f"pkn names your friends to others. {GIVE_LEADS_WARNING}")
             app.note(f"to prevent that: {typed('config set {} false', GIVE_LEADS)}")
         else:
-            app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
+            app.note(f"pkn can name your friends to others. {GIVE_LEADS_WARNING}")
             app.note(f"to allow that: {typed('config set {} true', GIVE_LEADS)}")
 
 

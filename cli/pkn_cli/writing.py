@@ -121,9 +121,9 @@ def edited_text(file: EditorFile, before: str) -> str:
     except UnicodeDecodeError:
         text = "\0"
     if "\0" in text or "\x1b$" in text:
-        from pkn_protocol.text.encodings import decode_other
+        from pkn_protocol.text.encodings import decode_non_utf8
 
-        if (decoded := decode_other(data)) is None:
+        if (decoded := decode_non_utf8(data)) is None:
             raise Failure("not-text", "the editor saved no text", "save it as UTF-8")
         text, note = decoded
         if note:

@@ -25,18 +25,20 @@ def count(number: int, one: str, many: str | None = None) -> str:
     return f"{number:,} {one if number == 1 else many}"
 
 
-def clock(seconds: int) -> str:
+def format_duration(seconds: int) -> str:
     """Write a time in a recording, or its length: `3:05`, or `1:02:09` with hours."""
     minutes, seconds = divmod(seconds, 60)
     hours, minutes = divmod(minutes, 60)
     return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
 
 
-def short_list(names: Sequence[str], most: int) -> str:
+def summarise_names(names: Sequence[str], limit: int) -> str:
     """Write `Anna, Bruno and 3 more`."""
-    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
+    return ", ".join(names[:limit]) + (f" and {len(names) - limit} more" if len(names) > limit else "")
 
 
-def pages_and_files(pages: int, files: int, page: str = "page") -> str:
+def pages_and_files(pages: int, files: int, page_noun: str = "page") -> str:
     """Say "2 pages and 1 file", without a part that is zero."""
-    return " and ".join(count(number, word) for number, word in ((pages, page), (files, "file")) if number)
+    return " and ".join(
+        count(number, word) for number, word in ((pages, page_noun), (files, "file")) if number
+    )

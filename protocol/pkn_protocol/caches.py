@@ -22,11 +22,11 @@ _CACHES: WeakValueDictionary[int, Cache] = WeakValueDictionary()
 
 
 def register(cache: Cache) -> None:
-    """Let `forget_words` empty a cache for as long as it exists."""
+    """Let `clear_text_caches` empty a cache for as long as it exists."""
     _CACHES[id(cache)] = cache
 
 
-def forget_words() -> None:
+def clear_text_caches() -> None:
     # This list is a copy, so another thread may register meanwhile.
     for reference in _CACHES.valuerefs():
         if (cache := reference()) is not None:

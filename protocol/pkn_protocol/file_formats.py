@@ -20,8 +20,8 @@ class FileFormat(NamedTuple):
 PDF = "application/pdf"
 _ZIP = rb"PK\x03\x04"
 _ZIP_OR_LOCKED = _ZIP + rb"|\xd0\xcf\x11\xe0"
-_OFFICE = "application/vnd.openxmlformats-officedocument."
-_OPEN = "application/vnd.oasis.opendocument."
+_OFFICE_TYPE_PREFIX = "application/vnd.openxmlformats-officedocument."
+_OPEN_DOCUMENT_PREFIX = "application/vnd.oasis.opendocument."
 
 NOTES = (
     FileFormat("text/markdown", (".md", ".markdown", ".mdx", ".mkd", ".mdown", ".qmd", ".rmd"), "markdown"),
@@ -43,12 +43,16 @@ DATA = (
 """Texts that are searched as they are."""
 DOCUMENTS = (
     FileFormat(PDF, (".pdf",), "pdf:read_pdf", rb"(?s).{0,1024}%PDF-"),
-    FileFormat(_OFFICE + "wordprocessingml.document", (".docx",), "word:read_docx", _ZIP_OR_LOCKED),
-    FileFormat(_OFFICE + "presentationml.presentation", (".pptx",), "slides:read_pptx", _ZIP_OR_LOCKED),
-    FileFormat(_OFFICE + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_LOCKED),
-    FileFormat(_OPEN + "text", (".odt",), "open_document:read_open_document", _ZIP),
-    FileFormat(_OPEN + "presentation", (".odp",), "open_document:read_open_document", _ZIP),
-    FileFormat(_OPEN + "spreadsheet", (".ods",), "open_document:read_open_document", _ZIP),
+    FileFormat(
+        _OFFICE_TYPE_PREFIX + "wordprocessingml.document", (".docx",), "word:read_docx", _ZIP_OR_LOCKED
+    ),
+    FileFormat(
+        _OFFICE_TYPE_PREFIX + "presentationml.presentation", (".pptx",), "slides:read_pptx", _ZIP_OR_LOCKED
+    ),
+    FileFormat(_OFFICE_TYPE_PREFIX + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_LOCKED),
+    FileFormat(_OPEN_DOCUMENT_PREFIX + "text", (".odt",), "open_document:read_open_document", _ZIP),
+    FileFormat(_OPEN_DOCUMENT_PREFIX + "presentation", (".odp",), "open_document:read_open_document", _ZIP),
+    FileFormat(_OPEN_DOCUMENT_PREFIX + "spreadsheet", (".ods",), "open_document:read_open_document", _ZIP),
     FileFormat("application/epub+zip", (".epub",), "epub:read_epub", _ZIP),
     FileFormat("application/rtf", (".rtf",), "rtf:read_rtf", rb"\{\\rtf"),
     FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
@@ -56,13 +60,13 @@ DOCUMENTS = (
 )
 """Files whose text must be extracted. The reader is a function in `pknd.formats.media.documents`. No type
 here may be that of a text, since peers compare the sketch of a text with its bytes."""
-WRITTEN = (".docx", ".odt", ".rtf")
+WORD_PROCESSOR_SUFFIXES = (".docx", ".odt", ".rtf")
 """Documents that can become a page."""
-PAGE_NAMES = {".pdf": "Page", ".pptx": "Slide", ".odp": "Slide"}
+PAGE_LABEL_BY_SUFFIX = {".pdf": "Page", ".pptx": "Slide", ".odp": "Slide"}
 """The documents with fixed pages, by their first suffix."""
 PAGE_BREAK = "\f"
 """Stands before each page or slide of an extracted text, except the first."""
-LAID_OUT = (*WRITTEN, ".pptx", ".odp", ".xlsx", ".ods")
+STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods")
 """Documents whose readers also give their headings, lists, tables and pictures."""
 ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
 """Documents that earlier releases published as notes in plain text."""
@@ -71,23 +75,23 @@ UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".
 TRANSCRIPT_SUFFIXES = (".vtt", ".srt")
 """Plain texts that may join a recording."""
 
-NOTE_SUFFIXES = tuple(suffix for one in NOTES for suffix in one.suffixes)
+NOTE_SUFFIXES = tuple(suffix for file_format in NOTES for suffix in file_format.suffixes)
 """Files that links name without their suffix, the likeliest first."""
-_TEXT_BY_SUFFIX = {suffix: one for one in (*NOTES, *DATA) for suffix in one.suffixes}
-DOCUMENT_BY_SUFFIX = {suffix: one for one in DOCUMENTS for suffix in one.suffixes}
-DOCUMENT_BY_TYPE = {one.media_type: one for one in DOCUMENTS}
-_CODE = FileFormat("text/plain", (), "data")
+_TEXT_BY_SUFFIX = {suffix: file_format for file_format in (*NOTES, *DATA) for suffix in file_format.suffixes}
+DOCUMENT_BY_SUFFIX = {suffix: file_format for file_format in DOCUMENTS for suffix in file_format.suffixes}
+DOCUMENT_BY_TYPE = {file_format.media_type: file_format for file_format in DOCUMENTS}
+_SOURCE_CODE = FileFormat("text/plain", (), "data")
 
 
 def suffix_of(name: str) -> str:
     """Return the suffix of a file name in small letters, as `PurePath` has it, in a fraction of the time."""
-    at = name.rfind(".")
-    return name[at:].lower() if 0 < at < len(name) - 1 else ""
+    dot = name.rfind(".")
+    return name[dot:].lower() if 0 < dot < len(name) - 1 else ""
 
 
 def text_format(name: str) -> FileFormat:
     """Find the format of a text file. A name without a suffix means prose, an unknown suffix code."""
-    return _TEXT_BY_SUFFIX.get(suffix_of(name) or ".txt", _CODE)
+    return _TEXT_BY_SUFFIX.get(suffix_of(name) or ".txt", _SOURCE_CODE)
 
 
 def document_format(media_type: str, name: str | None) -> FileFormat | None:
@@ -95,14 +99,16 @@ def document_format(media_type: str, name: str | None) -> FileFormat | None:
 
     The name counts too: earlier releases typed mails and notebooks as plain text, and guessed at zip files.
     """
-    typed, named = DOCUMENT_BY_TYPE.get(media_type), DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))
-    if named is None or (typed is not None and not typed.begins.startswith(_ZIP)):
-        return typed
+    by_type, by_name = DOCUMENT_BY_TYPE.get(media_type), DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))
+    if by_name is None or (by_type is not None and not by_type.begins.startswith(_ZIP)):
+        return by_type
     if media_type == "text/plain":
-        return named if named.media_type in ONCE_PLAIN_TEXT else None
-    return named if media_type.startswith("application/") else None
+        return by_name if by_name.media_type in ONCE_PLAIN_TEXT else None
+    return by_name if media_type.startswith("application/") else None
 
 
 def note_suffixes(*readers: str) -> tuple[str, ...]:
     """List the suffixes of notes in some syntaxes."""
-    return tuple(suffix for one in NOTES if one.reader in readers for suffix in one.suffixes)
+    return tuple(
+        suffix for file_format in NOTES if file_format.reader in readers for suffix in file_format.suffixes
+    )

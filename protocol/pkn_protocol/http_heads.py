@@ -32,8 +32,8 @@ class ReplyHead:
     """
 
     def __init__(self, data: bytes) -> None:
-        first, *lines = data.decode("latin-1").split("\r\n")
-        version, _, rest = first.partition(" ")
+        status_line, *lines = data.decode("latin-1").split("\r\n")
+        version, _, rest = status_line.partition(" ")
         if version not in ("HTTP/1.0", "HTTP/1.1"):
             raise BadReply("the reply is not HTTP")
         self.status = number(rest.partition(" ")[0])

@@ -17,10 +17,10 @@ Number = TypeVar("Number", np.uint32, np.uint64, np.int64)
 def distinct(values: NDArray[Number]) -> NDArray[Number]:
     """The numbers that occur, in ascending order."""
     ordered = np.sort(values)
-    first: NDArray[np.bool_] = np.ones(len(ordered), np.bool_)
-    first[1:] = ordered[1:] != ordered[:-1]
-    found: NDArray[Number] = ordered[first]
-    return found
+    is_first: NDArray[np.bool_] = np.ones(len(ordered), np.bool_)
+    is_first[1:] = ordered[1:] != ordered[:-1]
+    unique: NDArray[Number] = ordered[is_first]
+    return unique
 
 
 def are_among(values: NDArray[Number], wanted: NDArray[Number]) -> NDArray[np.bool_]:
@@ -28,13 +28,13 @@ def are_among(values: NDArray[Number], wanted: NDArray[Number]) -> NDArray[np.bo
     if not len(wanted):
         return np.zeros(len(values), np.bool_)
     ordered = np.sort(wanted)
-    places = np.minimum(np.searchsorted(ordered, values), len(ordered) - 1)
-    found: NDArray[np.bool_] = ordered[places] == values
-    return found
+    positions = np.minimum(np.searchsorted(ordered, values), len(ordered) - 1)
+    mask: NDArray[np.bool_] = ordered[positions] == values
+    return mask
 
 
 def without(values: NDArray[Number], others: NDArray[Number]) -> NDArray[Number]:
     """The numbers that occur and are not among the others, in ascending order."""
-    occurring = distinct(values)
-    left: NDArray[Number] = occurring[~are_among(occurring, others)]
-    return left
+    unique = distinct(values)
+    remaining: NDArray[Number] = unique[~are_among(unique, others)]
+    return remaining

@@ -12,8 +12,8 @@ class _LazyPattern:
         self._compile = partial(re.compile, pattern, flags)
 
     def __getattr__(self, name: str) -> object:
-        found = vars(self)[name] = getattr(self._compile(), name)
-        return found
+        attribute = vars(self)[name] = getattr(self._compile(), name)
+        return attribute
 
 
 def lazy_pattern(pattern: str, flags: int = 0) -> re.Pattern[str]:

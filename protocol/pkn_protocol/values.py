@@ -22,7 +22,7 @@ else:
 
     def dataclass(*, frozen: bool = False, slots: bool = False, eq: bool = True) -> Callable[[type], type]:
         """Stand in for `dataclasses.dataclass`, with the options that pkn uses. It takes no `InitVar`."""
-        return lambda cls: _define(cls, frozen=frozen, slots=slots, eq=eq, hashable=frozen)
+        return lambda cls: _define_dataclass(cls, frozen=frozen, slots=slots, eq=eq, hashable=frozen)
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
@@ -32,43 +32,45 @@ def value_class(cls: type[T]) -> type[T]:
     With `frozen=True` each field is set through `object.__setattr__`, which takes several times as long.
     A record passes through some hundred fields on its way to the disk.
     """
-    return _define(cls, frozen=False, slots=True, eq=True, hashable=True)
+    return _define_dataclass(cls, frozen=False, slots=True, eq=True, hashable=True)
 
 
-def _define(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool) -> type[T]:
+def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool) -> type[T]:
     # Otherwise `dataclass` would inspect the class to write one.
     cls.__doc__ = cls.__doc__ or f"{cls.__name__}(...)"
     # Only a frozen class may extend a frozen one. The others are frozen below.
-    extends = frozen and dataclasses.is_dataclass(cls)
-    own = set(vars(cls))
-    if "__init__" not in own:
+    extends_dataclass = frozen and dataclasses.is_dataclass(cls)
+    own_names = set(vars(cls))
+    if "__init__" not in own_names:
         # Python 3.14.1 cannot add slots to a class without one.
         cast("Any", cls).__init__ = lambda _: None
-    made: Any = dataclasses.dataclass(init=False, eq=False, repr=False, frozen=extends, slots=slots)(cls)
-    compared = _getter([one.name for one in fields(made) if one.compare])
+    defined: Any = dataclasses.dataclass(
+        init=False, eq=False, repr=False, frozen=extends_dataclass, slots=slots
+    )(cls)
+    comparison_key = _tuple_getter([attribute.name for attribute in fields(defined) if attribute.compare])
 
     def equal(self: object, other: object) -> object:
-        return compared(self) == compared(other) if type(other) is type(self) else NotImplemented
+        return comparison_key(self) == comparison_key(other) if type(other) is type(self) else NotImplemented
 
-    def hashed(self: object) -> int:
-        return hash(compared(self))
+    def compute_hash(self: object) -> int:
+        return hash(comparison_key(self))
 
-    methods: dict[str, object] = {"__init__": _LazyInit(made, frozen=frozen), "__repr__": _describe}
+    methods: dict[str, object] = {"__init__": _LazyInit(defined, frozen=frozen), "__repr__": _format_repr}
     if eq:
-        methods |= {"__eq__": equal, "__hash__": hashed if hashable else None}
+        methods |= {"__eq__": equal, "__hash__": compute_hash if hashable else None}
     if frozen:
-        methods |= _frozen_methods(made)
+        methods |= _frozen_methods(defined)
     for name, method in methods.items():
-        if name not in own:
-            setattr(made, name, method)
+        if name not in own_names:
+            setattr(defined, name, method)
     # Libraries read there what a dataclass can do.
-    options = made.__dataclass_params__
+    options = defined.__dataclass_params__
     options.init, options.repr, options.eq, options.frozen = True, True, eq, frozen
-    return cast("type[T]", made)
+    return cast("type[T]", defined)
 
 
 def _frozen_methods(cls: Any) -> dict[str, object]:
-    def change(self: object, name: str, *value: object) -> None:
+    def guard_change(self: object, name: str, *value: object) -> None:
         if type(self) is cls or name in cls.__dataclass_fields__:
             raise dataclasses.FrozenInstanceError(
                 f"cannot {'assign to' if value else 'delete'} field {name!r}"
@@ -76,15 +78,15 @@ def _frozen_methods(cls: Any) -> dict[str, object]:
         getattr(super(cls, self), "__setattr__" if value else "__delattr__")(name, *value)
 
     def get_state(self: Any) -> list[object]:
-        return [getattr(self, one.name) for one in fields(self)]
+        return [getattr(self, attribute.name) for attribute in fields(self)]
 
     def set_state(self: Any, state: list[object]) -> None:
-        for one, value in zip(fields(self), state, strict=False):
-            object.__setattr__(self, one.name, value)
+        for attribute, value in zip(fields(self), state, strict=False):
+            object.__setattr__(self, attribute.name, value)
 
     return {
-        "__setattr__": change,
-        "__delattr__": change,
+        "__setattr__": guard_change,
+        "__delattr__": guard_change,
         "__getstate__": get_state,
         "__setstate__": set_state,
     }
@@ -98,8 +100,8 @@ class _LazyInit:
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
         cls = self._cls
-        body: dict[str, object] = {one.name: copy(one) for one in fields(cls)}
-        body["__annotations__"] = {one.name: one.type for one in fields(cls)}
+        body: dict[str, object] = {attribute.name: copy(attribute) for attribute in fields(cls)}
+        body["__annotations__"] = {attribute.name: attribute.type for attribute in fields(cls)}
         for name in ("__module__", "__qualname__", "__doc__", "__post_init__"):
             if hasattr(cls, name):
                 body[name] = getattr(cls, name)
@@ -108,13 +110,17 @@ class _LazyInit:
         return init.__get__(instance, owner)
 
 
-def _getter(names: Sequence[str]) -> Callable[[object], tuple[object, ...]]:
+def _tuple_getter(names: Sequence[str]) -> Callable[[object], tuple[object, ...]]:
     if len(names) > 1:
         return attrgetter(*names)
     return lambda value: tuple([getattr(value, name) for name in names])
 
 
 @recursive_repr()
-def _describe(value: Any) -> str:
-    shown = (f"{one.name}={getattr(value, one.name)!r}" for one in fields(value) if one.repr)
-    return f"{type(value).__qualname__}({', '.join(shown)})"
+def _format_repr(value: Any) -> str:
+    assignments = (
+        f"{attribute.name}={getattr(value, attribute.name)!r}"
+        for attribute in fields(value)
+        if attribute.repr
+    )
+    return f"{type(value).__qualname__}({', '.join(assignments)})"

@@ -6,11 +6,19 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.questions.crossing import ForwardingObstacle, crossing_of
-from pkn_protocol.questions.duties import Carried, Copy, Forbid, ReferralCandidate, Report, Retract, duties_of
+from pkn_protocol.questions.crossing import ForwardingObstacle, find_forwarding_route
+from pkn_protocol.questions.duties import (
+    CarriedQuestion,
+    CopyDuty,
+    ForbidDuty,
+    ReferralCandidate,
+    ReportDuty,
+    RetractDuty,
+    plan_duties,
+)
 from pkn_protocol.questions.facts import Side
-from pkn_protocol.questions.state import state_of
-from pkn_protocol.questions.thread import spoken_words, thread_of
+from pkn_protocol.questions.state import question_status_of
+from pkn_protocol.questions.thread import strip_fallback_text, thread_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, parse_cid
@@ -49,7 +57,7 @@ def side(version, *records, **facts):
 
 
 def carried(*records, **facts):
-    return Carried(
+    return CarriedQuestion(
         side(QUESTION, *records), (ReferralCandidate(side(REFERRAL, *records), (REFERRAL,)),), **facts
     )
 
@@ -57,15 +65,15 @@ def carried(*records, **facts):
 def plan(case, people=None, device=DESK):
     def described(duty):
         match duty:
-            case Copy():
-                return ["copy", cid_text(duty.original.name)]
-            case Report():
+            case CopyDuty():
+                return ["copy", cid_text(duty.original.comment_id)]
+            case ReportDuty():
                 return ["status", duty.status]
-            case Retract():
-                return ["retract", cid_text(duty.name)]
+            case RetractDuty():
+                return ["retract", cid_text(duty.record_id)]
         return ["forbid", cid_text(duty.original)]
 
-    return [described(duty) for duty in duties_of(case, people or People(), device)]
+    return [described(duty) for duty in plan_duties(case, people or People(), device)]
 
 
 def test_the_vectors_are_current():
@@ -84,11 +92,11 @@ def test_a_vector_holds_in_either_order_of_arrival(case):
             side(item, *records, dropped=named["dropped"], has_ended=item.id in named["ended"])
             for item in (QUESTION, REFERRAL)
         )
-        facts = Carried(
+        facts = CarriedQuestion(
             question, (ReferralCandidate(referral, (REFERRAL,)),), named["retracted"], named["forbidden"]
         )
-        assert state_of(question, People()) == case["state"]
-        assert state_of(referral, People()) == case["referral_state"]
+        assert question_status_of(question, People()) == case["state"]
+        assert question_status_of(referral, People()) == case["referral_state"]
         assert list(map(cid_text, thread_of(question))) == case["thread"]
         assert plan(facts) == case["duties"]
 
@@ -101,7 +109,9 @@ def test_other_devices_take_over_only_from_a_removed_one():
 
 def test_only_the_go_betweens_own_record_ties_a_referral():
     def without_own_version(*records, **facts):
-        return Carried(side(QUESTION, *records, **facts), (ReferralCandidate(side(REFERRAL, *records)),))
+        return CarriedQuestion(
+            side(QUESTION, *records, **facts), (ReferralCandidate(side(REFERRAL, *records)),)
+        )
 
     assert plan(without_own_version(ANSWER)) == []
     assert plan(without_own_version(BEGUN, ANSWER)) == [["copy", cid_text(ANSWER.id)]]
@@ -109,15 +119,15 @@ def test_only_the_go_betweens_own_record_ties_a_referral():
 
 
 def test_a_dropped_copy_forbids_its_original():
-    case = carried(BEGUN, ANSWER, copy_names={ANSWER.id: COPY.id})
+    case = carried(BEGUN, ANSWER, last_copy_ids={ANSWER.id: COPY.id})
     case = replace(case, question=replace(case.question, dropped=frozenset({COPY.id})))
-    assert duties_of(case, People(), DESK) == [Forbid(COPY.id, case.question, ANSWER.id)]
+    assert plan_duties(case, People(), DESK) == [ForbidDuty(COPY.id, case.question, ANSWER.id)]
 
 
 def test_each_side_is_told_when_the_other_is_out_of_reach():
     for people, told in ((People(steps={ANNA: 1}), QUESTION), (People(circles=(), left=(TEAM,)), REFERRAL)):
-        [duty] = duties_of(carried(BEGUN, ANSWER), people, DESK)
-        assert isinstance(duty, Report)
+        [duty] = plan_duties(carried(BEGUN, ANSWER), people, DESK)
+        assert isinstance(duty, ReportDuty)
         assert (duty.status, duty.side.item) == (ENDED, told.id)
     ended = status(4, QUESTION, ENDED)
     assert plan(carried(BEGUN, ended)) == [["retract", cid_text(ended.id)]]
@@ -150,7 +160,7 @@ _MANY = [comment("Bea", 2 + number, REFERRAL, "More.", onward=True) for number i
     ],
 )
 def test_words_cross_unless_an_obstacle_is_known(people, held, about, obstacle):
-    crossing = crossing_of(held, people, about.id)
+    crossing = find_forwarding_route(held, people, about.id)
     assert crossing is not None and crossing.obstacle is obstacle
 
 
@@ -158,6 +168,7 @@ def test_the_words_lack_only_what_older_programs_need():
     link = f"[A note for Anna](pkn:{cid_text(ANSWER.id)})"
     copy = Comment(QUESTION.id, "", speaker="Bea", encloses=ANSWER.id)
     assert (
-        spoken_words(copy, f"Bea answers: Bea answers: see {link}.\n\n{link}") == f"Bea answers: see {link}."
+        strip_fallback_text(copy, f"Bea answers: Bea answers: see {link}.\n\n{link}")
+        == f"Bea answers: see {link}."
     )
-    assert spoken_words(Comment(QUESTION.id, ""), f"Bea answers: {link}") == f"Bea answers: {link}"
+    assert strip_fallback_text(Comment(QUESTION.id, ""), f"Bea answers: {link}") == f"Bea answers: {link}"

@@ -10,7 +10,7 @@ import pytest
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import cid_text, did_key
-from pkn_protocol.sign_offs.marks import requests_among, sign_off_of
+from pkn_protocol.sign_offs.marks import find_requests, parse_sign_off
 from pkn_protocol.sign_offs.proof import BadProof, check_proof
 from tests.vectors import sign_offs
 
@@ -24,26 +24,28 @@ def test_the_code_still_makes_the_same_vectors() -> None:
 
 @pytest.mark.parametrize("vector", VECTORS["histories"], ids=lambda one: one["name"])
 def test_requests_follow_from_the_records_in_any_order(vector: dict[str, Any]) -> None:
-    marks = [one for block in vector["blocks"] if (one := sign_off_of(decode_record(bytes.fromhex(block))))]
+    marks = [
+        one for block in vector["blocks"] if (one := parse_sign_off(decode_record(bytes.fromhex(block))))
+    ]
     for order in (marks, marks[::-1]):
         assert vector["requests"] == [
             {
-                "id": cid_text(one.name),
+                "id": cid_text(one.request_id),
                 "asker": did_key(one.first.asker),
                 "due": one.newest.due,
-                "ended": one.ended is not None,
-                "signed": [did_key(read.record.author) for read in marks if one.name in read.answers],
+                "ended": one.ended_by is not None,
+                "signed": [did_key(read.record.author) for read in marks if one.request_id in read.answers],
             }
-            for one in requests_among(order, lambda record: did_key(record.author) == vector["admin"])
+            for one in find_requests(order, lambda record: did_key(record.author) == vector["admin"])
         ]
 
 
 def test_a_member_who_poses_as_the_asker_ends_no_request_for_a_newcomer() -> None:
     case = next(one for one in VECTORS["histories"] if one["name"] == "a member ends its repeat")
     posing = next(one for one in VECTORS["histories"] if one["name"] == "a member repeats it")["blocks"][1]
-    marks = [sign_off_of(decode_record(bytes.fromhex(one))) for one in (posing, *case["blocks"])]
-    found = requests_among(filter(None, marks), lambda record: did_key(record.author) == case["admin"])
-    assert [one.newest.due for one in found if one.ended is None] == ["2025-12-08"]
+    marks = [parse_sign_off(decode_record(bytes.fromhex(one))) for one in (posing, *case["blocks"])]
+    found = find_requests(filter(None, marks), lambda record: did_key(record.author) == case["admin"])
+    assert [one.newest.due for one in found if one.ended_by is None] == ["2025-12-08"]
 
 
 @pytest.mark.parametrize("vector", VECTORS["files"][1:], ids=lambda one: one["name"])

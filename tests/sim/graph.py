@@ -20,7 +20,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.sync import effects as e
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pkn_protocol.trust.leads import LeadList, Partners, current_lists
+from pkn_protocol.trust.leads import LeadList, Partners, current_lead_lists
 from tests.sim.link import Link
 from tests.sim.node import Node
 from tests.sim.overlay import Overlay
@@ -89,13 +89,13 @@ class _Partner(Node):
 
     def _store(self, effect: e.StoreBatch) -> None:
         super()._store(effect)
-        if self._publishing() != self.people.partners.named:
+        if self._publishing() != self.people.partners.own_friends:
             self._people_due()
 
     def _look_at_people(self) -> None:
         super()._look_at_people()
         friends = self.world.opinions[self.number][0]
-        lists = current_lists(self._lists.values(), friends, self.now())
+        lists = current_lead_lists(self._lists.values(), friends, self.now())
         self.people.partners = Partners(friends, self._publishing(), lists)
 
     def _publishing(self):

@@ -27,7 +27,7 @@ from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, FanOut
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
-from pkn_protocol.search.scoring import claimed_score, relevance_of
+from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
@@ -77,7 +77,7 @@ class Searches:
                 promise[peer.author],
                 knows_others := _knows_others(asker, peer),
                 _rtt_ms(asker, peer),
-                beyond=knows_others,
+                knows_others=knows_others,
             )
             for device, peer in peers.items()
         ]
@@ -131,7 +131,9 @@ class Searches:
             matcher.parse_query(words, wanted, TOP, as_typed=True), wanted, TOP, rescore=False
         )
         return {
-            hit.stored.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), 1.0)
+            hit.stored.record.id: relevance_to_score(
+                score_to_relevance(hit.rank.score, found.statistics), 1.0
+            )
             for hit in found.hits[:TOP]
         }
 
@@ -153,8 +155,8 @@ def _rtt_ms(node: Node, peer: Node) -> float:
 
 
 def _knows_others(node: Node, peer: Node) -> bool:
-    has_leads = not node.neighbours.issuperset(node.people.partners.lists.get(peer.author, ()))
-    return has_leads or node.sync.wants_others(node.by_node[peer.number].number)
+    has_leads = not node.neighbours.issuperset(node.people.partners.lead_lists.get(peer.author, ()))
+    return has_leads or node.sync.peer_may_want_others(node.by_node[peer.number].number)
 
 
 def measure(

@@ -26,7 +26,7 @@ from pkn_protocol.teams.changes import (
     sign_change,
 )
 from pkn_protocol.teams.continuing import carried_over
-from pkn_protocol.teams.disputes import judge
+from pkn_protocol.teams.disputes import judge_changes
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 from tests.vectors.relayed import TIME
@@ -190,7 +190,9 @@ def answer(story: str, sender: str, receiver: str, is_witness: bool) -> dict[str
     logs = played_apart(story)
     held = logs[receiver]
     given = [one for one in logs[sender].changes if one.id not in held]
-    judged = judge(held, given, PEOPLE[sender], DeviceId(DEVICES[sender].public), is_witness=is_witness)
+    judged = judge_changes(
+        held, given, PEOPLE[sender], DeviceId(DEVICES[sender].public), is_witness=is_witness
+    )
     return {
         "name": f"{story}, then {sender} answers {receiver}",
         "held": [one.block.hex() for one in _after_start(held)],

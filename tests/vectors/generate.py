@@ -24,7 +24,7 @@ from pkn_protocol.records.circles import (
     seal_record,
 )
 from pkn_protocol.records.codec import SIGNATURE_DOMAIN, countersign_device, sign_record
-from pkn_protocol.records.feed_entries import EntryMark
+from pkn_protocol.records.feed_entries import FeedEntryInfo
 from pkn_protocol.records.hidden import hidden_fields
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, dag_cbor_cid, did_key, raw_cid, short_id
 from pkn_protocol.records.model import (
@@ -36,13 +36,13 @@ from pkn_protocol.records.model import (
     Payload,
     Profile,
     Quote,
+    QuoteOccurrence,
     Rating,
     Record,
     Referral,
     Retraction,
     Share,
     Tagging,
-    Twins,
     Unknown,
     Vector,
     Vouch,
@@ -50,7 +50,7 @@ from pkn_protocol.records.model import (
 from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree, seal_chunk
 from pkn_protocol.records.rosters import named_circle, seal_roster
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.records.sources import copy_hash
+from pkn_protocol.records.sources import source_hash_of_copy
 from pkn_protocol.records.targets import ITSELF, NOWHERE, link_key, pack_targets
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
@@ -167,7 +167,9 @@ def valid_records() -> list[tuple[str, Record]]:
             signed(
                 "comment",
                 Comment(
-                    first.id, "“wing”\n\nWhich?", quote=Quote("wing", "The ", " stalls.", Twins(1, 2, 3))
+                    first.id,
+                    "“wing”\n\nWhich?",
+                    quote=Quote("wing", "The ", " stalls.", QuoteOccurrence(1, 2, 3)),
                 ),
                 item=first.id,
             ),
@@ -176,7 +178,10 @@ def valid_records() -> list[tuple[str, Record]]:
             "the mark that resolves a thread",
             signed("comment", Comment(first.id, "Resolved.", mark="resolved"), item=first.id),
         ),
-        ("a folder's copy", signed("page", Item(title="Form", source=copy_hash(first.id), copied=True))),
+        (
+            "a folder's copy",
+            signed("page", Item(title="Form", source=source_hash_of_copy(first.id), copied=True)),
+        ),
         (
             "a feed's entry with an enclosure",
             signed(
@@ -184,13 +189,13 @@ def valid_records() -> list[tuple[str, Record]]:
                 Item(title="Tides", url="https://example.org/1", feed="The Sea"),
                 audience="private",
                 extra={
-                    "entry": EntryMark(
+                    "entry": FeedEntryInfo(
                         "https://example.org/feed",
                         bytes(16),
                         None,
                         bytes(16),
                         (("https://example.org/1.mp3", "audio/mpeg", 9),),
-                    ).packed()
+                    ).to_field()
                 },
             ),
         ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
-from pkn_protocol.live.batches import Batch, Start, draft_field
+from pkn_protocol.live.batches import Batch, DraftStart, write_draft_field
 from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.cbor import CidLink, Value, encode
 from pkn_protocol.records.ids import dag_cbor_cid
@@ -12,7 +12,7 @@ from tests.vectors.channel import Json, plain
 from tests.vectors.reach import CONTACT
 
 ITEM, TIME = dag_cbor_cid(b"page"), 1_790_000_000_000
-START = Start((ITEM,), TIME, "Minutes", ("team",), "# Minutes\n")
+START = DraftStart((ITEM,), TIME, "Minutes", ("team",), "# Minutes\n")
 ONE, TWO, OTHER = (
     Batch(tab * 8, seq, CONTACT.author, "[]") for tab, seq in ((b"a", 1), (b"a", 2), (b"b", 1))
 )
@@ -52,7 +52,7 @@ def files() -> Json:
             "key": KEY.hex(),
             "runs": plain(RUNS),
             "line": plain(tuple(tree.line)),
-            "loose": plain(tree.loose()),
-            "draft": draft_field(KEY, tree.clock).hex(),
+            "loose": plain(tree.find_unmerged_tip()),
+            "draft": write_draft_field(KEY, tree.clock).hex(),
         },
     }

@@ -9,7 +9,7 @@ from typing import Any
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.invitations.links import link_key
 from pkn_protocol.mailbox import bodies
-from pkn_protocol.mailbox.files import Cover, FileKind, FileSigner, name_of, seal_file
+from pkn_protocol.mailbox.files import Cover, FileKind, FileSigner, make_file_name, seal_file
 from pkn_protocol.mailbox.parts import part_names, seal_part
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Payload
@@ -42,16 +42,19 @@ PACK = bodies.Pack(
     [(ANNA.sealed(ANNA.note("Rota", audience=CIRCLE), EPOCHS[0]).block, b"")],
     {dag_cbor_cid(b"erased"): LOG.changes[3].id},
 )
-MESSAGES: dict[FileKind, tuple[Cover, bodies.Message]] = {
+MESSAGES: dict[FileKind, tuple[Cover, bodies.MessageBody]] = {
     FileKind.RECEIPT: (
         COVER,
-        bodies.MailboxReceipt((name_of(FileKind.PACK, b""),), (BRUNO.author,), (LOG.changes[0].id,)),
+        bodies.MailboxReceipt((make_file_name(FileKind.PACK, b""),), (BRUNO.author,), (LOG.changes[0].id,)),
     ),
     FileKind.KNOCK: (
         LINK_COVER,
         bodies.make_knock(LINK, "Anna", COVER.author, COVER.device, SIGNER.device_record),
     ),
-    FileKind.REFUSAL: (LINK_COVER, bodies.Refusal(CIRCLE, name_of(FileKind.KNOCK, b""), JoinState.EXPIRED)),
+    FileKind.REFUSAL: (
+        LINK_COVER,
+        bodies.Refusal(CIRCLE, make_file_name(FileKind.KNOCK, b""), JoinState.EXPIRED),
+    ),
 }
 PAYLOAD = Payload("video/mp4", 9_000_000, dag_cbor_cid(b"manifest"), b"p" * 32)
 
@@ -81,7 +84,9 @@ def files() -> dict[str, Any]:
         "epochs": [one.secret.hex() for one in EPOCHS],
         "record": PACK.records[0][0].hex(),
         "link_secret": LINK.hex(),
-        "files": [{"name": name_of(kind, data), "file": data.hex()} for kind, data in sealed_files().items()],
+        "files": [
+            {"name": make_file_name(kind, data), "file": data.hex()} for kind, data in sealed_files().items()
+        ],
         "parts": {
             "size": PAYLOAD.size,
             "root": PAYLOAD.cid.hex(),

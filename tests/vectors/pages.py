@@ -10,8 +10,8 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, dag_cbor_cid, raw_
 from pkn_protocol.records.model import Body, Item, Payload, Record, Retraction, Unknown
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.records.sources import copy_hash, source_hash
-from pkn_protocol.records.targets import former_name, name_key
+from pkn_protocol.records.sources import source_hash, source_hash_of_copy
+from pkn_protocol.records.targets import hash_former_name, name_key
 from tests.vectors.relayed import TIME
 
 ANNA, BEN, CLEO = range(1, 4)
@@ -278,8 +278,8 @@ def files() -> dict[str, Any]:
         "formerly": {
             "name": "On_Call.md",
             "key": "on call",
-            "hash": former_name(name_key("On_Call.md")).hex(),
+            "hash": hash_former_name(name_key("On_Call.md")).hex(),
         },
         "source": {"path": "/hr/cafe\u0301.md", "hash": source_hash("/hr", "cafe\u0301.md").hex()},
-        "copy": {"item": cid_text(_ORIGINAL), "hash": copy_hash(_ORIGINAL).hex()},
+        "copy": {"item": cid_text(_ORIGINAL), "hash": source_hash_of_copy(_ORIGINAL).hex()},
     }

@@ -12,8 +12,8 @@ from pkn_protocol.records.model import Body, Comment, Device, Item, Payload, Rec
 from pkn_protocol.records.payload import seal_chunk
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.sign_offs.marks import WORDS
-from pkn_protocol.sign_offs.proof import proof_lines, sealed_proof
+from pkn_protocol.sign_offs.marks import MARK_TEXTS
+from pkn_protocol.sign_offs.proof import proof_lines, seal_proof
 
 TIME = 1_764_000_000_000
 TEXT = "Wear a mask. Grüße!\n".encode()
@@ -44,7 +44,7 @@ PAGE = _signed("Anna", 0, "page", Item("Safety", payload=_PAYLOAD))
 
 
 def _mark(name: str, second: int, mark: str, on: Record = PAGE, **extra: Value) -> Record:
-    body = Comment(on.id, WORDS[mark], base=(on.id,), mark=mark)
+    body = Comment(on.id, MARK_TEXTS[mark], base=(on.id,), mark=mark)
     return _signed(name, second, "comment", body, item=PAGE.id, extra={"signer": name, **extra})
 
 
@@ -83,7 +83,7 @@ def _file(
     marks, names = [_mark("Bruno", 2, READ, on)], {_id("Bruno"): "Bruno Costa"}
     lines = proof_lines([(PAGE, text)], marks, [_device(one) for one in devices], names)
     lines[1] |= added
-    return sealed_proof(lines, exporter=_id("Anna"), name="Anna", key=_key("Anna's desk"), time=TIME).decode()
+    return seal_proof(lines, exporter=_id("Anna"), name="Anna", key=_key("Anna's desk"), time=TIME).decode()
 
 
 def files() -> dict[str, list[dict[str, object]]]:

@@ -34,8 +34,8 @@ from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
-from pkn_protocol.invitations.message import MAX_FILE_BYTES, SUFFIX, decode_file
-from pkn_protocol.invitations.text import is_personal
+from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX, MAX_FILE_BYTES, decode_file
+from pkn_protocol.invitations.text import is_friend_invitation
 
 
 class _TakingMail(PknCommand):
@@ -99,7 +99,7 @@ def _text_of(given: str) -> str:
     if given == "-":
         return decode_file(sys.stdin.buffer.read(MAX_FILE_BYTES))
     # A pasted mail may end in the name of its attachment.
-    is_file_name = given.lower().endswith(SUFFIX) and "\n" not in given
+    is_file_name = given.lower().endswith(INVITATION_FILE_SUFFIX) and "\n" not in given
     if is_file_name or is_descriptor(given) or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
         return read_invitation_file(Path(given))
     return given
@@ -110,7 +110,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
             return app.client.json(JOIN, JoinRequest(invitation, name, sure, place))
 
-    if not yes and is_personal(invitation):
+    if not yes and is_friend_invitation(invitation):
         offer_privacy(app)
     reply = confirming(send, yes=yes, question="Come along?")
     found = read(Joining, reply)

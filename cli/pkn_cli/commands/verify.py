@@ -26,7 +26,7 @@ from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, CLAIMED_TIMES, READ, CheckedMark, tally
 from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySummary
-from pkn_protocol.sign_offs.file_kinds import START_BYTES, is_proof, is_table
+from pkn_protocol.sign_offs.file_kinds import HEADER_BYTES, is_proof_file, is_readers_table
 
 _TITLE_COLUMNS = 30
 _NO_ITEM = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
@@ -55,7 +55,7 @@ def verify(app: App, item: str | None, text: bool) -> None:
     if item is not None and is_descriptor(item):
         item = readable_by_daemon(item)
     start = None if item is None else _start_of(item)
-    is_export = start is not None and is_proof(start)
+    is_export = start is not None and is_proof_file(start)
     if item is not None and (is_export or (text and start is None)):
         _verify_file(app, item, text=text)
         return
@@ -101,7 +101,7 @@ def _start_of(typed: str) -> bytes | None:
         return None
     try:
         with Path(typed).open("rb") as file:
-            return file.read(START_BYTES)
+            return file.read(HEADER_BYTES)
     except OSError:
         return None
 
@@ -109,7 +109,7 @@ def _start_of(typed: str) -> bytes | None:
 def _no_export(path: str, start: bytes, as_item: Failure | None = None) -> Failure:
     """Refuse a file without signatures. Scripts still get the code and status of the failure `as_item`."""
     hint = f"ask for the .jsonl file from: {shell_command('pkn export signatures ITEM FILE.jsonl')}"
-    if is_table(start):
+    if is_readers_table(start):
         message = f"{path} is the table of who has read it, and has no signatures to check"
         return Failure("bad-signatures", message, hint)
     message = f"{path} is no file of signatures"

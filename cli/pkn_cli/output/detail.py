@@ -29,7 +29,7 @@ from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_wi
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.output.wrapping import wrap
-from pkn_protocol.amounts import clock
+from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.comments import CHANGED, GONE, AnswerNote
 from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState, TimedParagraph
 from pkn_protocol.control.kinds import Kind
@@ -165,13 +165,13 @@ def _about(item: ItemDetail) -> Iterator[str]:
 def length_of(duration_ms: int) -> str:
     """Return `3:05 min` or `1:02:09 h`."""
     seconds = round(duration_ms / 1000)
-    return f"{clock(seconds)} {'min' if seconds < 3600 else 'h'}"
+    return f"{format_duration(seconds)} {'min' if seconds < 3600 else 'h'}"
 
 
 def _spoken_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:
     """Lay out the words of a recording, each paragraph after its time and speaker."""
     for paragraph in paragraphs:
-        time = f"[{clock(paragraph.seconds)}]"
+        time = f"[{format_duration(paragraph.seconds)}]"
         speaker = f"{sanitized(paragraph.speaker)}: " if paragraph.speaker else ""
         first, *others = _wrapped(f"{time} {speaker}{sanitized(paragraph.text, prose=True)}")
         yield from ("", dim(time) + first.removeprefix(time), *others)

@@ -25,7 +25,7 @@ from pkn_cli.output.inline import QUIET, formula, inline_text
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import coloured
 from pkn_cli.output.wrapping import line_starts
-from pkn_protocol.text.conflicts import BEGIN, disputes_in, split_lines
+from pkn_protocol.text.conflicts import BEGIN_MARKER, find_conflicts, split_lines
 
 _WIKI = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _READING_COLUMNS = 96
@@ -69,7 +69,7 @@ def rendered(
 def _parse(text: str) -> list[Token]:
     """Parse a text. A block with a conflict stays as typed, or its marks would be headings and quotations."""
     lines = split_lines(text)
-    places = disputes_in(lines) if BEGIN in text else []
+    places = find_conflicts(lines) if BEGIN_MARKER in text else []
     if not places:
         return _parser().parse(text)
     # The blocks are found with the first wording in each place, and with a word for each other line.

@@ -1,8 +1,8 @@
 """The icon in each system's menu, and the file type of invitations."""
 
-from pkn_protocol.invitations.message import SUFFIX
+from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX
 
 SUMMARY = "Your notes and your team's wiki"
-INVITATION_SUFFIX = SUFFIX
+INVITATION_SUFFIX = INVITATION_FILE_SUFFIX
 INVITATION_MEDIA_TYPE = "application/x-pkn-invitation"
 INVITATION_KIND = "pkn invitation"

@@ -18,7 +18,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import IO, cast
 
-from pkn_protocol.caches import forget_words, register
+from pkn_protocol.caches import clear_text_caches, register
 from pkn_system import system
 
 ASK, DONE = b"A", b"D"
@@ -71,7 +71,7 @@ class Pipes:
             while True:
                 letter, request = self.receive()
                 if letter == _FORGET:
-                    forget_words()
+                    clear_text_caches()
                 else:
                     self.send(DONE, answer(request))
                 del request

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from hashlib import blake2b
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState, JoinState
 from pkn_protocol.control.review import Review, ReviewEntry
@@ -146,4 +146,4 @@ def _circles(view: PeopleView) -> dict[str, frozenset[AuthorId]]:
 
 def _names(view: PeopleView, people: Iterable[AuthorId], most: int | None = None) -> str:
     names = [f'"{name}"' if claimed else name for name, claimed in sorted(map(view.name, people))]
-    return short_list(names, most or len(names)) or "nobody"
+    return summarise_names(names, most or len(names)) or "nobody"

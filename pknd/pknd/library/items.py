@@ -38,7 +38,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.places import Placement
-from pkn_protocol.records.recognised import kind_of
+from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
@@ -268,7 +268,7 @@ class Items:
             asked = request if is_suggested else self.mentions.publishable(db, request, named)
             if asked.suggest or way_to_edit(db, state, view) == THROUGH_AUTHOR:
                 return named, asked, state
-            is_head = named.record.id in (*state.heads, *state.readable)
+            is_head = named.record.id in (*state.heads, *state.readable_versions)
             if state.is_trashed and asked == EditRequest(restore=True) and is_head:
                 check_not_ended(state)
                 if state.circle is None and state.owner != view.me:
@@ -481,7 +481,7 @@ class Items:
                 detail,
                 related=self._similar(db, held) if related else (),
                 passing=self._passing(db, held),
-                may_correct=bool(kind_of(held.record) or detail.recordings)
+                may_correct=bool(recognition_kind_of(held.record) or detail.recordings)
                 and may_correct(state_of(db, held.record.item_id), view),
                 sign_offs=standing_of(
                     db, files, view, held.record.item_id, joined.ids if joined else [held.record.id]

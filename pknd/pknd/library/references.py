@@ -278,7 +278,7 @@ def _newest(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
         return held
     state = state_of(db, held.record.id)
     notice = None if state.heads else notice_of(db, state.item)
-    return get(db, state.lead or (held.record if notice is None else notice).id) or held
+    return get(db, state.main_head or (held.record if notice is None else notice).id) or held
 
 
 def _candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:

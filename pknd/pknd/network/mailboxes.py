@@ -114,7 +114,7 @@ class Mailboxes:
         return used + [
             state_from_log(view, view.teams[team_id])
             for team_id in sorted(unused_teams)
-            if view.teams[team_id].mailbox
+            if view.teams[team_id].mailbox_hint
         ]
 
     async def alerts(self) -> list[Alert]:

@@ -13,7 +13,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.trust.leads import leads_room
+from pkn_protocol.trust.leads import leads_disk_budget
 from pkn_protocol.trust.quotas import STRANGERS_SHARE, close_cap
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -159,7 +159,7 @@ class Retention:
         view, online_authors = self._people.view, self._online_authors()
         ceiling = self._max_disk() // STRANGERS_SHARE
         if view.leads:
-            ceiling -= leads_room(self._max_disk())
+            ceiling -= leads_disk_budget(self._max_disk())
 
         def find_strangers(db: sqlite3.Connection) -> list[Stranger]:
             known = view.neighbours | view.writers | view.blocked | acquaintances(db, view.me)

@@ -106,45 +106,45 @@ class Loss(Enum):
 
 
 @dataclass(slots=True)
-class _Flight:
+class _BlockFetch:
     size: int
-    began: float
-    moved_at: float
+    began_at: float
+    last_progress_at: float
     received: int = 0
     given_up: bool = False
 
 
 @dataclass(slots=True)
-class _State:
+class _SourceState:
     preference: float
-    assumed: bool
+    assumed_to_have_all: bool
     window: int
-    has: set[Cid] = field(default_factory=set)
-    lacks: dict[Cid, float] = field(default_factory=dict)
+    available: set[Cid] = field(default_factory=set)
+    missing: dict[Cid, float] = field(default_factory=dict)
     """Blocks that it had not, and when it said so."""
-    passed: set[Cid] = field(default_factory=set)
+    abandoned: set[Cid] = field(default_factory=set)
     """Blocks that it gave up: others come first."""
-    asked: bool = False
-    ask_again: float = 0.0
-    flights: dict[Cid, _Flight] = field(default_factory=dict)
-    lead: int = 0
+    awaiting_answer: bool = False
+    ask_interval: float = 0.0
+    fetches: dict[Cid, _BlockFetch] = field(default_factory=dict)
+    read_ahead: int = 0
     """How far ahead of the reader it works. Doubled with each block that it gives up, one less with each that
     it brings: a source that answers late would else lose every block before its first byte."""
-    brought: float = 0.0
-    took: float = 0.0
+    recent_bytes: float = 0.0
+    recent_seconds: float = 0.0
     """Bytes and seconds, the older the less. Summed apart: blocks that are noticed together take no time, and
     a mean of their speeds would be a hundred times too high."""
-    counted_at: float = 0.0
+    measured_at: float = 0.0
     failures: int = 0
     refusals: int = 0
-    fruitless: int = 0
+    refusals_since_data: int = 0
     """Refusals since a byte came, also one of what was asked for before the last refusal."""
     not_before: float = 0.0
 
     @property
     def rate(self) -> float | None:
         """Bytes a second, all of its flights together."""
-        return self.brought / self.took if self.took else None
+        return self.recent_bytes / self.recent_seconds if self.recent_seconds else None
 
 
 class Schedule(Generic[Source]):
@@ -153,9 +153,9 @@ class Schedule(Generic[Source]):
 
     def __init__(self, rules: Rules | None = None) -> None:
         self._rules = rules or Rules()
-        self._wanted: dict[Cid, int] = {}
-        self._sources: dict[Source, _State] = {}
-        self._handed_back: dict[Cid, int] = {}
+        self._wanted_sizes: dict[Cid, int] = {}
+        self._sources: dict[Source, _SourceState] = {}
+        self._hand_back_counts: dict[Cid, int] = {}
         """How often a block went back to somebody who had given it up."""
 
     @property
@@ -164,34 +164,36 @@ class Schedule(Generic[Source]):
 
     @property
     def in_flight(self) -> int:
-        return sum(len(state.flights) for state in self._sources.values())
+        return sum(len(state.fetches) for state in self._sources.values())
 
     def is_hopeless(self, now: float) -> bool:
         """Nobody who is here has, or may yet turn out to have, a block that is wanted."""
         for state in self._sources.values():
-            if state.flights or state.asked:
+            if state.fetches or state.awaiting_answer:
                 return False
-            if any(self._may_have(state, cid) is not False for cid in self._wanted):
+            if any(self._may_have(state, cid) is not False for cid in self._wanted_sizes):
                 return False
         return True
 
     def want(self, blocks: Sequence[tuple[Cid, int]]) -> None:
         """What is missing now, as (block, bytes), in order; replaces what was wanted before."""
-        self._wanted = dict(blocks)
-        for cid in self._handed_back.keys() - self._wanted.keys():
-            del self._handed_back[cid]
+        self._wanted_sizes = dict(blocks)
+        for cid in self._hand_back_counts.keys() - self._wanted_sizes.keys():
+            del self._hand_back_counts[cid]
         for state in self._sources.values():
-            state.has &= self._wanted.keys()
-            state.passed &= self._wanted.keys()
-            for cid in state.lacks.keys() - self._wanted.keys():
-                del state.lacks[cid]
+            state.available &= self._wanted_sizes.keys()
+            state.abandoned &= self._wanted_sizes.keys()
+            for cid in state.missing.keys() - self._wanted_sizes.keys():
+                del state.missing[cid]
 
     def join(self, source: Source, *, preference: float = 0.0, assumed: bool = False) -> None:
         """A source is there; those of lower `preference` get work first. `assumed`: it is fetched from
         without asking what it has."""
         if source not in self._sources:
             rules = self._rules
-            self._sources[source] = _State(preference, assumed, rules.first_window, ask_again=rules.ask_again)
+            self._sources[source] = _SourceState(
+                preference, assumed, rules.first_window, ask_interval=rules.ask_again
+            )
 
     def leave(self, source: Source) -> None:
         """A source is gone; what was in flight from it is free for others, and is not answered any more."""
@@ -202,250 +204,271 @@ class Schedule(Generic[Source]):
         state = self._sources.get(source)
         if state is None:
             return
-        state.asked = False
+        state.awaiting_answer = False
         if len(held) != len(cids):
             held = [False] * len(cids)
         rules = self._rules
-        state.ask_again = rules.ask_again if any(held) else min(2 * state.ask_again, rules.most_ask_again)
+        state.ask_interval = (
+            rules.ask_again if any(held) else min(2 * state.ask_interval, rules.most_ask_again)
+        )
         for cid, has in zip(cids, held, strict=True):
-            if cid not in self._wanted:
+            if cid not in self._wanted_sizes:
                 # The reader has jumped since. Counted towards `low_water`, these would stop all asking.
                 continue
             if has:
-                state.has.add(cid)
-                state.lacks.pop(cid, None)
+                state.available.add(cid)
+                state.missing.pop(cid, None)
             else:
-                state.has.discard(cid)
-                state.lacks[cid] = now
+                state.available.discard(cid)
+                state.missing[cid] = now
 
     def moved(self, source: Source, cid: Cid, received: int, now: float) -> None:
         """A source has sent so many bytes of a block so far."""
         state = self._sources.get(source)
         if state is None:
             return
-        flight = state.flights.get(cid)
-        if flight is not None and received != flight.received:
-            flight.received, flight.moved_at = received, now
-            state.fruitless = 0
+        fetch = state.fetches.get(cid)
+        if fetch is not None and received != fetch.received:
+            fetch.received, fetch.last_progress_at = received, now
+            state.refusals_since_data = 0
 
     def came(self, source: Source, cid: Cid, fetched: int, now: float) -> None:
         """A block is here and good; `fetched` bytes of it came from this source."""
-        self._wanted.pop(cid, None)
-        self._handed_back.pop(cid, None)
+        self._wanted_sizes.pop(cid, None)
+        self._hand_back_counts.pop(cid, None)
         for other in self._sources.values():
-            other.has.discard(cid)
+            other.available.discard(cid)
         state = self._sources.get(source)
         if state is None:
             return
-        flight = state.flights.pop(cid, None)
-        was_to_leave = math.isinf(state.not_before)
-        state.failures = state.fruitless = 0
-        if was_to_leave or not state.refusals or state.not_before <= now:
+        fetch = state.fetches.pop(cid, None)
+        was_leaving = math.isinf(state.not_before)
+        state.failures = state.refusals_since_data = 0
+        if was_leaving or not state.refusals or state.not_before <= now:
             # Otherwise it was asked for before the refusal, and says nothing about what may be had next.
             state.refusals = 0
             state.not_before = 0.0
-        if flight is None:
+        if fetch is None:
             return
-        took = now - max(flight.began, state.counted_at)
-        state.counted_at = now
-        state.lead = max(0, state.lead - 1)
+        elapsed = now - max(fetch.began_at, state.measured_at)
+        state.measured_at = now
+        state.read_ahead = max(0, state.read_ahead - 1)
         if fetched > 0:
-            state.brought, state.took = 0.8 * state.brought + fetched, 0.8 * state.took + took
+            state.recent_bytes, state.recent_seconds = (
+                0.8 * state.recent_bytes + fetched,
+                0.8 * state.recent_seconds + elapsed,
+            )
         if fetched > 0 and (rate := state.rate) is not None:
-            most = math.ceil(rate * self._rules.in_flight_seconds / BLOCK_BYTES)
-            state.window = max(1, min(self._rules.per_source, most))
+            ideal_window = math.ceil(rate * self._rules.in_flight_seconds / BLOCK_BYTES)
+            state.window = max(1, min(self._rules.per_source, ideal_window))
 
     def lost(self, source: Source, cid: Cid, loss: Loss, now: float) -> None:
         """A fetch ended without the block."""
         state = self._sources.get(source)
         if state is None:
             return
-        state.flights.pop(cid, None)
-        self._count_loss(state, cid, loss, now)
+        state.fetches.pop(cid, None)
+        self._record_loss(state, cid, loss, now)
         rules = self._rules
-        if state.failures >= rules.most_failures or state.fruitless >= rules.most_refusals:
+        if state.failures >= rules.most_failures or state.refusals_since_data >= rules.most_refusals:
             state.not_before = math.inf
-        if math.isinf(state.not_before) and not state.flights:
+        if math.isinf(state.not_before) and not state.fetches:
             # Not while another block is on its way from there: nobody else may fetch that one too.
             self.leave(source)
 
-    def _count_loss(self, state: _State, cid: Cid, loss: Loss, now: float) -> None:
+    def _record_loss(self, state: _SourceState, cid: Cid, loss: Loss, now: float) -> None:
         rules = self._rules
         if loss is Loss.GIVEN_UP:
-            state.passed.add(cid)
-            state.lead = min(rules.most_lead, 2 * state.lead + rules.per_source)
+            state.abandoned.add(cid)
+            state.read_ahead = min(rules.most_lead, 2 * state.read_ahead + rules.per_source)
             state.window = max(1, state.window - 1)
             return
         if loss is Loss.BUSY:
             # Several may be refused at once: that is one refusal.
             if state.not_before <= now:
                 state.refusals += 1
-                state.fruitless += 1
-                state.not_before = now + _doubled(rules.busy, state.refusals - 1, rules.most_busy)
+                state.refusals_since_data += 1
+                state.not_before = now + _backoff_seconds(rules.busy, state.refusals - 1, rules.most_busy)
             state.window = max(1, state.window - 1)
             return
         if loss is Loss.ABSENT:
-            claimed = cid in state.has
-            state.has.discard(cid)
-            state.lacks[cid] = now
+            claimed = cid in state.available
+            state.available.discard(cid)
+            state.missing[cid] = now
             if not claimed:
                 return
         state.failures += 1
-        state.not_before = now + _doubled(rules.first_backoff, state.failures - 1, rules.most_backoff)
+        state.not_before = now + _backoff_seconds(rules.first_backoff, state.failures - 1, rules.most_backoff)
 
     def next(self, now: float) -> list[AskHolder[Source] | FetchFrom[Source] | GiveUp[Source]]:
         """What to do now; call it again whenever something happened, and a few times a second."""
-        return [*self._give_up(now), *self._ask(now), *self._fetch(now)]
+        return [*self._plan_handovers(now), *self._plan_availability_checks(now), *self._plan_fetches(now)]
 
-    def _ask(self, now: float) -> Iterator[AskHolder[Source]]:
-        head = next(iter(self._wanted), None)
-        if head is None:
+    def _plan_availability_checks(self, now: float) -> Iterator[AskHolder[Source]]:
+        first_cid = next(iter(self._wanted_sizes), None)
+        if first_cid is None:
             return
         for source, state in self._sources.items():
-            if state.asked or state.assumed or state.not_before > now:
+            if state.awaiting_answer or state.assumed_to_have_all or state.not_before > now:
                 continue
-            if len(state.has) >= self._rules.low_water and not self._is_unknown(state, head, now):
+            if len(state.available) >= self._rules.low_water and not self._should_ask_about(
+                state, first_cid, now
+            ):
                 continue
-            unknown = [cid for cid in self._wanted if self._is_unknown(state, cid, now)][:MAX_IDS_PER_REQUEST]
+            unknown = [cid for cid in self._wanted_sizes if self._should_ask_about(state, cid, now)][
+                :MAX_IDS_PER_REQUEST
+            ]
             if unknown:
-                state.asked = True
+                state.awaiting_answer = True
                 yield AskHolder(source, tuple(unknown))
 
-    def _is_unknown(self, state: _State, cid: Cid, now: float) -> bool:
-        if cid in state.has:
+    def _should_ask_about(self, state: _SourceState, cid: Cid, now: float) -> bool:
+        if cid in state.available:
             return False
-        said = state.lacks.get(cid)
-        return said is None or now - said >= state.ask_again
+        reported_at = state.missing.get(cid)
+        return reported_at is None or now - reported_at >= state.ask_interval
 
-    def _may_have(self, state: _State, cid: Cid) -> bool | None:
+    def _may_have(self, state: _SourceState, cid: Cid) -> bool | None:
         """None: it was not asked yet."""
-        if cid in state.lacks:
+        if cid in state.missing:
             return False
-        return True if cid in state.has or state.assumed else None
+        return True if cid in state.available or state.assumed_to_have_all else None
 
-    def _fetch(self, now: float) -> Iterator[FetchFrom[Source]]:
+    def _plan_fetches(self, now: float) -> Iterator[FetchFrom[Source]]:
         ready = [
             (source, state)
             for source, state in self._sources.items()
-            if state.not_before <= now and len(state.flights) < state.window
+            if state.not_before <= now and len(state.fetches) < state.window
         ]
         if not ready:
             return
-        flying = {cid for state in self._sources.values() for cid in state.flights}
-        free = [cid for cid in self._wanted if cid not in flying]
-        room = self._rules.in_flight - len(flying)
+        in_flight = {cid for state in self._sources.values() for cid in state.fetches}
+        unassigned = [cid for cid in self._wanted_sizes if cid not in in_flight]
+        free_slots = self._rules.in_flight - len(in_flight)
         # One after the other, the faster first, so that a few blocks do not all go to one source.
-        ready.sort(key=lambda one: (one[1].preference, -(one[1].rate or 0.0)))
-        while ready and free and room > 0:
-            left = []
+        ready.sort(key=lambda pair: (pair[1].preference, -(pair[1].rate or 0.0)))
+        while ready and unassigned and free_slots > 0:
+            still_ready = []
             for source, state in ready:
-                cid = self._choice(state, free, now)
-                if cid is None or room <= 0:
+                cid = self._choose_block(state, unassigned, now)
+                if cid is None or free_slots <= 0:
                     continue
-                free.remove(cid)
-                room -= 1
-                state.flights[cid] = _Flight(self._wanted[cid], now, now)
+                unassigned.remove(cid)
+                free_slots -= 1
+                state.fetches[cid] = _BlockFetch(self._wanted_sizes[cid], now, now)
                 yield FetchFrom(source, cid)
-                if len(state.flights) < state.window:
-                    left.append((source, state))
-            ready = left
+                if len(state.fetches) < state.window:
+                    still_ready.append((source, state))
+            ready = still_ready
 
-    def _choice(self, state: _State, free: Sequence[Cid], now: float) -> Cid | None:
+    def _choose_block(self, state: _SourceState, unassigned: Sequence[Cid], now: float) -> Cid | None:
         """The rarest of the next blocks that a source has beyond its lead; of equally rare ones the first."""
         best: Cid | None = None
         furthest: Cid | None = None
-        least = seen = skipped = 0
-        for cid in free:
+        fewest_holders = considered = skipped = 0
+        for cid in unassigned:
             if not self._may_have(state, cid):
                 continue
-            holding = [
+            holders = [
                 other
                 for other in self._sources.values()
-                if self._may_have(other, cid) and cid not in other.passed
+                if self._may_have(other, cid) and cid not in other.abandoned
             ]
-            holders = len(holding)
-            if cid in state.passed:
-                if holders:
+            holder_count = len(holders)
+            if cid in state.abandoned:
+                if holder_count:
                     continue
-                holders = len(self._sources) + 1
-            elif any(other.not_before <= now and other.lead + skipped < state.lead for other in holding):
+                holder_count = len(self._sources) + 1
+            elif any(
+                other.not_before <= now and other.read_ahead + skipped < state.read_ahead for other in holders
+            ):
                 furthest, skipped = cid, skipped + 1
                 continue
-            if best is None or holders < least:
-                best, least = cid, holders
-            seen += 1
-            if seen >= self._rules.look_ahead or least <= 1:
+            if best is None or holder_count < fewest_holders:
+                best, fewest_holders = cid, holder_count
+            considered += 1
+            if considered >= self._rules.look_ahead or fewest_holders <= 1:
                 break
         return best or furthest
 
-    def _give_up(self, now: float) -> Iterator[GiveUp[Source]]:
+    def _plan_handovers(self, now: float) -> Iterator[GiveUp[Source]]:
         if len(self._sources) < 2:
             return
-        flying = {cid for state in self._sources.values() for cid in state.flights}
-        free = [cid for cid in self._wanted if cid not in flying]
-        head = next(iter(self._wanted), None)
-        promised: dict[Source, int] = {}
+        in_flight = {cid for state in self._sources.values() for cid in state.fetches}
+        unassigned = [cid for cid in self._wanted_sizes if cid not in in_flight]
+        first_cid = next(iter(self._wanted_sizes), None)
+        reserved_slots: dict[Source, int] = {}
         for source, state in self._sources.items():
-            for cid, flight in state.flights.items():
-                if flight.given_up:
+            for cid, fetch in state.fetches.items():
+                if fetch.given_up:
                     continue
-                silent = now - flight.moved_at
-                stalled = silent >= self._rules.stall
-                for other, better in self._sources.items():
-                    slots = better.window - len(better.flights) - promised.get(other, 0)
-                    if other == source or better.not_before > now or not self._may_have(better, cid):
+                silent_seconds = now - fetch.last_progress_at
+                stalled = silent_seconds >= self._rules.stall
+                for other, other_state in self._sources.items():
+                    slots = other_state.window - len(other_state.fetches) - reserved_slots.get(other, 0)
+                    if (
+                        other == source
+                        or other_state.not_before > now
+                        or not self._may_have(other_state, cid)
+                    ):
                         continue
-                    goes_back = cid in better.passed
-                    if goes_back and silent < self._patience(cid):
+                    is_hand_back = cid in other_state.abandoned
+                    if is_hand_back and silent_seconds < self._hand_back_timeout(cid):
                         continue
-                    if stalled or self._is_too_slow(state, flight, better, now, cid == head, slots, free):
-                        if goes_back:
-                            better.passed.discard(cid)
-                            self._handed_back[cid] = self._handed_back.get(cid, 0) + 1
-                        promised[other] = promised.get(other, 0) + 1
-                        flight.given_up = True
+                    if stalled or self._is_too_slow(
+                        state, fetch, other_state, now, cid == first_cid, slots, unassigned
+                    ):
+                        if is_hand_back:
+                            other_state.abandoned.discard(cid)
+                            self._hand_back_counts[cid] = self._hand_back_counts.get(cid, 0) + 1
+                        reserved_slots[other] = reserved_slots.get(other, 0) + 1
+                        fetch.given_up = True
                         yield GiveUp(source, cid)
                         break
 
-    def _patience(self, cid: Cid) -> float:
+    def _hand_back_timeout(self, cid: Cid) -> float:
         """Seconds of silence after which a block goes back to a source that gave it up."""
         rules = self._rules
-        return _doubled(rules.stall, self._handed_back.get(cid, 0), rules.most_stall)
+        return _backoff_seconds(rules.stall, self._hand_back_counts.get(cid, 0), rules.most_stall)
 
     def _is_too_slow(
         self,
-        state: _State,
-        flight: _Flight,
-        better: _State,
+        state: _SourceState,
+        fetch: _BlockFetch,
+        other_state: _SourceState,
         now: float,
-        is_head: bool,
+        is_first_block: bool,
         slots: int,
-        free: Sequence[Cid],
+        unassigned: Sequence[Cid],
     ) -> bool:
         rules = self._rules
-        if better.rate is None:
+        if other_state.rate is None:
             return False
-        left = flight.size - flight.received
-        here = self._speed(state, flight, now)
-        needs = left / here if here > 0 else math.inf
-        there = left * max(1, len(better.flights) + 1) / better.rate
-        if needs < there + rules.margin:
+        remaining_bytes = fetch.size - fetch.received
+        speed = self._estimate_speed(state, fetch, now)
+        seconds_needed = remaining_bytes / speed if speed > 0 else math.inf
+        seconds_elsewhere = remaining_bytes * max(1, len(other_state.fetches) + 1) / other_state.rate
+        if seconds_needed < seconds_elsewhere + rules.margin:
             return False
-        if is_head and needs > rules.overdue * there and now - flight.began > rules.margin:
+        if (
+            is_first_block
+            and seconds_needed > rules.overdue * seconds_elsewhere
+            and now - fetch.began_at > rules.margin
+        ):
             return True
-        idle = slots > 0 and not any(self._may_have(better, cid) for cid in free)
-        return idle and needs > rules.end_game * there
+        idle = slots > 0 and not any(self._may_have(other_state, cid) for cid in unassigned)
+        return idle and seconds_needed > rules.end_game * seconds_elsewhere
 
     @staticmethod
-    def _speed(state: _State, flight: _Flight, now: float) -> float:
+    def _estimate_speed(state: _SourceState, fetch: _BlockFetch, now: float) -> float:
         """Bytes a second of one flight, as far as can be told."""
-        spent = now - flight.began
-        if flight.received and spent > 0:
-            return flight.received / spent
-        if state.rate is not None and spent < flight.size * len(state.flights) / state.rate:
-            return state.rate / max(1, len(state.flights))
+        elapsed = now - fetch.began_at
+        if fetch.received and elapsed > 0:
+            return fetch.received / elapsed
+        if state.rate is not None and elapsed < fetch.size * len(state.fetches) / state.rate:
+            return state.rate / max(1, len(state.fetches))
         return 0.0
 
 
-def _doubled(seconds: float, times: int, most: float) -> float:
-    return min(most, seconds * 2.0 ** min(times, 64))
+def _backoff_seconds(seconds: float, doublings: int, max_seconds: float) -> float:
+    return min(max_seconds, seconds * 2.0 ** min(doublings, 64))

@@ -20,15 +20,15 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.limits import KIND_BYTES
 
 __all__ = ["LARGEST_MESSAGE", "Stage", "decode_message", "encode_message"]
-_ALL = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *TEAMS, *REACH, *LIVE)
-_TYPES: dict[str, Row] = dict(_ALL)
-_NAMES: dict[type, str] = {row.kind: name for name, row in _ALL}
+_ALL_ROWS = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *TEAMS, *REACH, *LIVE)
+_ROW_BY_NAME: dict[str, Row] = dict(_ALL_ROWS)
+_NAME_BY_CLASS: dict[type, str] = {row.kind: name for name, row in _ALL_ROWS}
 
 
 def encode_message(envelope: m.Envelope) -> bytes:
     """Write a message as a frame."""
-    name = _NAMES[type(envelope.message)]
-    fields = _TYPES[name].write(envelope.message)
+    name = _NAME_BY_CLASS[type(envelope.message)]
+    fields = _ROW_BY_NAME[name].write(envelope.message)
     fields["t"] = name
     if envelope.request is not None:
         fields["q"] = envelope.request
@@ -51,7 +51,7 @@ def decode_message(frame: bytes, stage: Stage) -> m.Envelope:
         name = fields.text("t", KIND_BYTES)
         request = fields.optional_integer("q", 1, COUNT)
         reply = fields.optional_integer("r", 1, COUNT)
-        row = _TYPES.get(name)
+        row = _ROW_BY_NAME.get(name)
         if row is None:
             if stage is Stage.HANDSHAKE:
                 raise ChannelError(CloseCode.BAD_MESSAGE, f"{name} is not a message of the handshake")

@@ -34,7 +34,7 @@ class ChannelError(Exception):
         self.reason = reason
 
 
-class OtherDevice(ChannelError):
+class WrongDevice(ChannelError):
     """The certificate at a dialled address is that of `device`, and another was expected."""
 
     def __init__(self, device: bytes) -> None:

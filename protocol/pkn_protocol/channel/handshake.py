@@ -18,7 +18,7 @@ from hashlib import sha256
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.codec import encode_message
-from pkn_protocol.channel.errors import ChannelError, CloseCode, OtherDevice
+from pkn_protocol.channel.errors import ChannelError, CloseCode, WrongDevice
 from pkn_protocol.channel.messages import Close, Envelope, Hello, Message, Proof, Welcome
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
@@ -96,16 +96,16 @@ class ClientHandshake:
         known: Callable[[], bytes | None] = lambda: None,
     ) -> None:
         if expected is not None and certificate_key != expected:
-            raise OtherDevice(certificate_key)
+            raise WrongDevice(certificate_key)
         self._local = local
         self._token = token
-        self._person = person
-        self._known = known
+        self._expected_author = person
+        self._load_device_record = known
         self._certificate = certificate
         self._certificate_key = certificate_key
         self._hello = local.hello(nonce)
-        self._server: Hello | None = None
-        self._held: Record | None = None
+        self._server_hello: Hello | None = None
+        self._stored_device_record: Record | None = None
         self._transcript = b""
         self._version = 0
 
@@ -120,11 +120,11 @@ class ClientHandshake:
         """
         match message:
             case Close(code, reason):
-                raise ChannelError(_code(code), f"refused: {reason}")
-            case Hello() if self._server is None:
+                raise ChannelError(_to_close_code(code), f"refused: {reason}")
+            case Hello() if self._server_hello is None:
                 return self._on_hello(message)
-            case Welcome() if self._server is not None:
-                return self._on_welcome(message, self._server)
+            case Welcome() if self._server_hello is not None:
+                return self._on_welcome(message, self._server_hello)
             case _:
                 raise ChannelError(CloseCode.BAD_MESSAGE, "out of order in the handshake")
 
@@ -132,23 +132,29 @@ class ClientHandshake:
         if hello.device != self._certificate_key or hello.certificate != self._certificate:
             raise ChannelError(CloseCode.WRONG_DEVICE, "the hello is of another device than the certificate")
         # Before the proof: after it the other side would remember this device, and dial it.
-        if self._person not in (None, hello.author):
+        if self._expected_author not in (None, hello.author):
             raise ChannelError(CloseCode.WRONG_DEVICE, "the device there belongs to another person")
         self._version = _common_version(self._hello, hello)
         _check_peer_keys(self._hello, hello)
-        self._server = hello
+        self._server_hello = hello
         self._transcript = transcript_of(self._hello, hello)
         signature = self._local.device_key.sign(signed_message(CLIENT, self._transcript, self._hello, hello))
-        self._held = _held(hello, self._known())
-        return Proof(signature, self._local.device_record, self._token, knows=self._held is not None)
+        self._stored_device_record = _reusable_device_record(hello, self._load_device_record())
+        return Proof(
+            signature, self._local.device_record, self._token, knows=self._stored_device_record is not None
+        )
 
     def _on_welcome(self, welcome: Welcome, server: Hello) -> PeerAuthenticated:
         _check_signature(
             server, signed_message(SERVER, self._transcript, self._hello, server), welcome.signature
         )
-        sent = welcome.device_record
-        record = self._held if self._held is not None and not sent else _joining_record(server, sent)
-        return _authenticated(server, record, self._version, self._transcript, welcome.token)
+        sent_record = welcome.device_record
+        record = (
+            self._stored_device_record
+            if self._stored_device_record is not None and not sent_record
+            else _verify_device_record(server, sent_record)
+        )
+        return _authenticated_peer(server, record, self._version, self._transcript, welcome.token)
 
 
 class ServerHandshake:
@@ -158,7 +164,7 @@ class ServerHandshake:
         self._local = local
         self._hello = local.hello(nonce)
         self._token = token
-        self._client: Hello | None = None
+        self._client_hello: Hello | None = None
         self._transcript = b""
         self._version = 0
 
@@ -170,26 +176,26 @@ class ServerHandshake:
         """
         match message:
             case Close(code, reason):
-                raise ChannelError(_code(code), f"refused: {reason}")
-            case Hello() if self._client is None:
+                raise ChannelError(_to_close_code(code), f"refused: {reason}")
+            case Hello() if self._client_hello is None:
                 self._version = _common_version(self._hello, message)
                 _check_peer_keys(self._hello, message)
-                self._client = message
+                self._client_hello = message
                 self._transcript = transcript_of(message, self._hello)
                 return self._hello, None
-            case Proof() if self._client is not None:
-                return self._on_proof(message, self._client)
+            case Proof() if self._client_hello is not None:
+                return self._on_proof(message, self._client_hello)
             case _:
                 raise ChannelError(CloseCode.BAD_MESSAGE, "out of order in the handshake")
 
     def _on_proof(self, proof: Proof, client: Hello) -> tuple[Message, PeerAuthenticated]:
         message = signed_message(CLIENT, self._transcript, client, self._hello)
         _check_signature(client, message, proof.signature)
-        record = _joining_record(client, proof.device_record)
-        answer = self._local.device_key.sign(signed_message(SERVER, self._transcript, client, self._hello))
-        peer = _authenticated(client, record, self._version, self._transcript, proof.token)
-        block = b"" if proof.knows else self._local.device_record
-        return Welcome(answer, block, self._token), peer
+        record = _verify_device_record(client, proof.device_record)
+        signature = self._local.device_key.sign(signed_message(SERVER, self._transcript, client, self._hello))
+        peer = _authenticated_peer(client, record, self._version, self._transcript, proof.token)
+        own_record = b"" if proof.knows else self._local.device_record
+        return Welcome(signature, own_record, self._token), peer
 
 
 def transcript_of(client: Hello, server: Hello) -> bytes:
@@ -215,7 +221,7 @@ def signed_message(role: bytes, transcript: bytes, client: Hello, server: Hello)
     )
 
 
-def _authenticated(
+def _authenticated_peer(
     hello: Hello, record: Record, version: int, transcript: bytes, token: bytes
 ) -> PeerAuthenticated:
     return PeerAuthenticated(
@@ -254,16 +260,16 @@ def _check_signature(hello: Hello, message: bytes, signature: bytes) -> None:
         raise ChannelError(CloseCode.BAD_PROOF, "the signature over the handshake is not the device's")
 
 
-def _held(hello: Hello, block: bytes | None) -> Record | None:
+def _reusable_device_record(hello: Hello, block: bytes | None) -> Record | None:
     """What is held of the device of a hello, if it is of the same author still: to a device key that was kept
     with a new author key the record of the old one does not belong."""
     try:
-        return None if block is None else _joining_record(hello, block)
+        return None if block is None else _verify_device_record(hello, block)
     except ChannelError:
         return None
 
 
-def _joining_record(hello: Hello, block: bytes) -> Record:
+def _verify_device_record(hello: Hello, block: bytes) -> Record:
     """The valid `device` record that joins the author and device of a hello."""
     try:
         record = decode_record(block)
@@ -279,7 +285,7 @@ def _joining_record(hello: Hello, block: bytes) -> Record:
     return record
 
 
-def _code(code: int) -> CloseCode:
+def _to_close_code(code: int) -> CloseCode:
     try:
         return CloseCode(code)
     except ValueError:

@@ -10,7 +10,7 @@ from enum import IntEnum
 from typing import TypeAlias
 
 from pkn_protocol.aliases import add_aliases
-from pkn_protocol.live.batches import Batch, Start
+from pkn_protocol.live.batches import Batch, DraftStart
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 from pkn_protocol.values import value_class
 
@@ -728,7 +728,7 @@ class Held:
 @value_class
 class Begin:
     item: Cid
-    start: Start
+    start: DraftStart
 
 
 @value_class

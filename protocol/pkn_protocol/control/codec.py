@@ -31,13 +31,13 @@ def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
     Raises:
         TypeError: `shape` is not a dataclass, or holds a value that has no JSON form.
     """
-    value = _plain(shape)
+    value = _encode_value(shape)
     if not isinstance(value, dict):
         raise TypeError(f"{type(shape).__name__} is not a shape")
     if defaults or not is_dataclass(shape):
         return value
-    usual = {one.name for one in fields(shape) if getattr(shape, one.name) == one.default}
-    return {name: entry for name, entry in value.items() if name not in usual}
+    at_default = {field.name for field in fields(shape) if getattr(shape, field.name) == field.default}
+    return {name: entry for name, entry in value.items() if name not in at_default}
 
 
 def from_json(shape: type[_Shape], value: object, *, strict: bool = False) -> _Shape:
@@ -49,39 +49,39 @@ def from_json(shape: type[_Shape], value: object, *, strict: bool = False) -> _S
     Raises:
         BadShape: a field is missing, unknown (when strict) or of the wrong type.
     """
-    built: _Shape = _build(shape, value, "", strict)
-    return built
+    decoded: _Shape = _decode_shape(shape, value, "", strict)
+    return decoded
 
 
-def _plain(value: object) -> Json:
+def _encode_value(value: object) -> Json:
     # Most values are of exactly these types, and the test of the type is the quickest one.
     if type(value) in _SCALARS:
         return cast(Json, value)
     if type(value) is tuple:
-        return [_plain(entry) for entry in value]
+        return [_encode_value(entry) for entry in value]
     if isinstance(value, Enum):
-        return _plain(value.value)
+        return _encode_value(value.value)
     if isinstance(value, str | int | float):
         return value
     if is_dataclass(value) and not isinstance(value, type):
         return {
-            name: entry if type(entry := getattr(value, name)) in _SCALARS else _plain(entry)
-            for name in _names(type(value))
+            name: entry if type(entry := getattr(value, name)) in _SCALARS else _encode_value(entry)
+            for name in _field_names(type(value))
         }
     if isinstance(value, Mapping):
-        return {str(key): _plain(entry) for key, entry in value.items()}
+        return {str(key): _encode_value(entry) for key, entry in value.items()}
     if isinstance(value, Sequence) and not isinstance(value, bytes | bytearray):
-        return [_plain(entry) for entry in value]
+        return [_encode_value(entry) for entry in value]
     raise TypeError(f"{type(value).__name__} has no JSON form")
 
 
 @cache
-def _names(shape: type) -> tuple[str, ...]:
+def _field_names(shape: type) -> tuple[str, ...]:
     return tuple(field.name for field in fields(shape))
 
 
 @cache
-def _layout(shape: type) -> dict[str, tuple[Any, bool]]:
+def _field_layout(shape: type) -> dict[str, tuple[Any, bool]]:
     """For each field its type, and whether it must be given."""
     hints = get_type_hints(shape)
     return {
@@ -90,29 +90,29 @@ def _layout(shape: type) -> dict[str, tuple[Any, bool]]:
     }
 
 
-def _build(shape: Any, value: object, where: str, strict: bool) -> Any:
+def _decode_shape(shape: Any, value: object, path: str, strict: bool) -> Any:
     if not isinstance(value, dict):
-        raise BadShape(f"{where or 'the body'} must be a JSON object")
-    layout = _layout(shape)
+        raise BadShape(f"{path or 'the body'} must be a JSON object")
+    layout = _field_layout(shape)
     if strict:
         for key in value:
             if key not in layout:
-                known = ", ".join(layout) or "nothing"
-                raise BadShape(f"unknown key {_at(where, str(key))!r}; known are {known}")
-    given: dict[str, Any] = {}
+                known_keys = ", ".join(layout) or "nothing"
+                raise BadShape(f"unknown key {_join_path(path, str(key))!r}; known are {known_keys}")
+    arguments: dict[str, Any] = {}
     for name, (hint, required) in layout.items():
         if name in value:
-            given[name] = _field(hint, value[name], _at(where, name), strict)
+            arguments[name] = _decode_value(hint, value[name], _join_path(path, name), strict)
         elif required:
-            raise BadShape(f"{_at(where, name)} is missing")
-    return shape(**given)
+            raise BadShape(f"{_join_path(path, name)} is missing")
+    return shape(**arguments)
 
 
-def _at(where: str, name: str) -> str:
-    return f"{where}.{name}" if where else name
+def _join_path(path: str, name: str) -> str:
+    return f"{path}.{name}" if path else name
 
 
-def _field(hint: Any, value: object, where: str, strict: bool) -> Any:
+def _decode_value(hint: Any, value: object, path: str, strict: bool) -> Any:
     if type(value) is hint and hint in _SCALARS:
         return value
     origin, arguments = get_origin(hint), get_args(hint)
@@ -121,41 +121,43 @@ def _field(hint: Any, value: object, where: str, strict: bool) -> Any:
             return None
         inner = [argument for argument in arguments if argument is not types.NoneType]
         if len(inner) != 1:
-            raise TypeError(f"{where}: a shape's union has one type beside None")
-        return _field(inner[0], value, where, strict)
+            raise TypeError(f"{path}: a shape's union has one type beside None")
+        return _decode_value(inner[0], value, path, strict)
     if origin is tuple:
         if not isinstance(value, list):
-            raise BadShape(f"{where} must be a list")
+            raise BadShape(f"{path} must be a list")
         return tuple(
-            _field(arguments[0], entry, f"{where}[{place}]", strict) for place, entry in enumerate(value)
+            _decode_value(arguments[0], entry, f"{path}[{index}]", strict)
+            for index, entry in enumerate(value)
         )
     if origin is not None and issubclass(origin, Mapping):
         if not isinstance(value, dict):
-            raise BadShape(f"{where} must be a JSON object")
+            raise BadShape(f"{path} must be a JSON object")
         return {
-            str(key): _field(arguments[1], entry, _at(where, key), strict) for key, entry in value.items()
+            str(key): _decode_value(arguments[1], entry, _join_path(path, key), strict)
+            for key, entry in value.items()
         }
     if is_dataclass(hint):
-        return _build(hint, value, where, strict)
-    return _scalar(hint, value, where)
+        return _decode_shape(hint, value, path, strict)
+    return _decode_scalar(hint, value, path)
 
 
-def _scalar(hint: type, value: object, where: str) -> Any:
+def _decode_scalar(hint: type, value: object, path: str) -> Any:
     if issubclass(hint, Enum):
         try:
             return hint(value)
         except ValueError:
-            known = ", ".join(str(member.value) for member in hint)
-            raise BadShape(f"{where} must be one of {known}") from None
+            choices = ", ".join(str(member.value) for member in hint)
+            raise BadShape(f"{path} must be one of {choices}") from None
     if hint is float and isinstance(value, int) and not isinstance(value, bool):
         return float(value)
     # JSON's true is not a number, though Python's True is an int.
     if not isinstance(value, hint) or (isinstance(value, bool) and hint is not bool):
-        raise BadShape(f"{where} must be {_SPOKEN[hint]}")
+        raise BadShape(f"{path} must be {_TYPE_DESCRIPTIONS[hint]}")
     return value
 
 
-_SPOKEN: dict[type, str] = {
+_TYPE_DESCRIPTIONS: dict[type, str] = {
     str: "text",
     int: "a whole number",
     float: "a number",

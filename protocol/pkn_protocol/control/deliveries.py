@@ -51,14 +51,16 @@ class LastHeard:
 
 def undelivered_words(group: Undelivered) -> str:
     """Word a group for all faces: "2 pages and 1 comment for aero: on this computer only"."""
-    text, readers = ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
+    text_noun, readers = (
+        ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
+    )
     readers = "the public" if readers == "public" else readers
-    numbers = {text: group.pages, "file": group.files, "comment": group.comments}
-    numbers |= {"deletion": group.deletions, "membership change": group.member_changes}
-    *first, last = [count(number, thing) for thing, number in numbers.items() if number] or ["writing"]
-    things = f"{', '.join(first)} and {last}" if first else last
+    counts = {text_noun: group.pages, "file": group.files, "comment": group.comments}
+    counts |= {"deletion": group.deletions, "membership change": group.member_changes}
+    *first, last = [count(number, noun) for noun, number in counts.items() if number] or ["writing"]
+    listing = f"{', '.join(first)} and {last}" if first else last
     reason = f"; {group.reason}" if group.reason else ""
-    return f"{things} for {readers}: {STAGE_WORDS.get(group.stage, group.stage)}{reason}"
+    return f"{listing} for {readers}: {STAGE_WORDS.get(group.stage, group.stage)}{reason}"
 
 
 DELIVER = Route(

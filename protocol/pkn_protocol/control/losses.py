@@ -31,7 +31,7 @@ class Losses:
 
     def words(self, version: str = "version") -> str:
         """Name the deleted things, as in "2 versions, 1 comment and 3 signatures"."""
-        numbers = {
+        counts = {
             version: self.versions,
             "comment": self.comments,
             "signature": self.signatures,
@@ -40,8 +40,8 @@ class Losses:
             "other remark": self.remarks,
             "file": self.files,
         }
-        named = [count(number, name) for name, number in numbers.items() if number]
-        return " and ".join(filter(None, (", ".join(named[:-1]), *named[-1:])))
+        phrases = [count(number, name) for name, number in counts.items() if number]
+        return " and ".join(filter(None, (", ".join(phrases[:-1]), *phrases[-1:])))
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from datetime import datetime, timedelta
 
-_BACK = re.compile(r"(\d{1,6})([hdwmy])")
-_SPAN = re.compile(r"(\d{1,6}) ?(min|h|d|w)")
-_MINUTES = {"min": 1, "h": 60, "d": 24 * 60, "w": 7 * 24 * 60}
-_HOURS = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
+_TIME_AGO = re.compile(r"(\d{1,6})([hdwmy])")
+_DURATION = re.compile(r"(\d{1,6}) ?(min|h|d|w)")
+_MINUTES_PER_UNIT = {"min": 1, "h": 60, "d": 24 * 60, "w": 7 * 24 * 60}
+_HOURS_PER_UNIT = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
 
 
 def moment_of(text: str, now: datetime) -> int:
@@ -19,8 +19,8 @@ def moment_of(text: str, now: datetime) -> int:
     """
     typed = text.strip()
     try:
-        if back := _BACK.fullmatch(typed.lower()):
-            moment = now - timedelta(hours=int(back[1]) * _HOURS[back[2]])
+        if time_ago := _TIME_AGO.fullmatch(typed.lower()):
+            moment = now - timedelta(hours=int(time_ago[1]) * _HOURS_PER_UNIT[time_ago[2]])
         else:
             moment = datetime.fromisoformat(typed)
             moment = moment if moment.tzinfo is not None else moment.replace(tzinfo=now.tzinfo)
@@ -41,7 +41,9 @@ def period_of(text: str, now: datetime) -> str:
     if re.fullmatch("[0-9]{4}(-0[1-9]|-1[0-2])?", typed := text.strip()):
         return typed
     moment = datetime.fromtimestamp(moment_of(typed, now) / 1000, now.tzinfo)
-    return (moment if _BACK.fullmatch(typed.lower()) else datetime.fromisoformat(typed)).date().isoformat()
+    return (
+        (moment if _TIME_AGO.fullmatch(typed.lower()) else datetime.fromisoformat(typed)).date().isoformat()
+    )
 
 
 def minutes_of(text: str) -> int:
@@ -50,7 +52,7 @@ def minutes_of(text: str) -> int:
     Raises:
         ValueError: it is none.
     """
-    span = _SPAN.fullmatch(text.strip().lower())
+    span = _DURATION.fullmatch(text.strip().lower())
     if span is None:
         raise ValueError(f"{text!r} is not a time in minutes, hours, days or weeks (30min, 12h, 7d, 2w)")
-    return int(span[1]) * _MINUTES[span[2]]
+    return int(span[1]) * _MINUTES_PER_UNIT[span[2]]

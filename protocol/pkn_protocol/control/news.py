@@ -154,11 +154,13 @@ class NewsLine:
         """The remark's own words, without those that a mark or a suggestion adds for older programs."""
         if self.shared is not None:
             return self.shared.note
-        if (said := self.comment) is None or self.remark in ("accepted", "declined"):
+        if (comment := self.comment) is None or self.remark in ("accepted", "declined"):
             return ""
         if self.remark in ("resolved", "reopened", "closed"):
-            return said.text.removeprefix(f"{self.remark.capitalize()}.").strip()
-        return said.suggestion.message if said.suggestion else mark_note(said.own_words, said.mark)
+            return comment.text.removeprefix(f"{self.remark.capitalize()}.").strip()
+        return (
+            comment.suggestion.message if comment.suggestion else mark_note(comment.own_words, comment.mark)
+        )
 
 
 @dataclass(frozen=True, slots=True)

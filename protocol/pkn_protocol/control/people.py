@@ -178,12 +178,12 @@ class Readable:
     @property
     def losses(self) -> str:
         """The cost of making them all private, in sentences."""
-        lost = (
+        deletion_warning = (
             f"They are then deleted for {', '.join(self.friends)}."
             if self.friends
             else "You have no friends here yet, so nobody loses them."
         )
-        return f"{lost} Their old versions and comments stay only as text in private notes."
+        return f"{deletion_warning} Their old versions and comments stay only as text in private notes."
 
 
 @dataclass(frozen=True, slots=True)

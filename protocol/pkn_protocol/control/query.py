@@ -199,10 +199,12 @@ class QueryResult:
     def reach(self) -> list[str]:
         """Say who was asked, in clauses."""
         clauses = [
-            f"the search went to {_few(self.asked)}" if self.asked else "no other computer got the search"
+            f"the search went to {_join_names(self.asked)}"
+            if self.asked
+            else "no other computer got the search"
         ]
         if self.forwarders:
-            clauses.append(f"{_few(self.forwarders)} forwarded it, without your name")
+            clauses.append(f"{_join_names(self.forwarders)} forwarded it, without your name")
         if self.colleagues_missed and self.colleagues_asked:
             clauses += [
                 "searched the team's notes on this computer",
@@ -211,7 +213,7 @@ class QueryResult:
         elif missed := self.colleagues_missed:
             clauses.append(f"{missed} colleague{' was' if missed == 1 else 's were'} not reached")
         if self.teams_off:
-            clauses.append(f"your searches do not go to {_few(self.teams_off)}")
+            clauses.append(f"your searches do not go to {_join_names(self.teams_off)}")
         return clauses
 
     def gaps(self) -> list[str]:
@@ -223,10 +225,10 @@ class QueryResult:
             (self.unasked, "the search left out {}"),
             (self.unasked_behind, "the search left out some contacts of {}"),
         )
-        return [clause.format(_few(names)) for names, clause in clauses if names]
+        return [clause.format(_join_names(names)) for names, clause in clauses if names]
 
 
-def _few(names: tuple[str, ...]) -> str:
+def _join_names(names: tuple[str, ...]) -> str:
     *first, last = names if len(names) <= 4 else (*names[:3], f"{len(names) - 3} others")
     return f"{', '.join(first)} and {last}" if first else last
 

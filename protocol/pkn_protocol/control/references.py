@@ -31,8 +31,8 @@ def without_address(typed: str) -> str:
 
 def split_version(typed: str) -> tuple[str, str | None]:
     """Split a reference at its `@`; the version is None if there is none. A title may have an `@` too."""
-    plain = without_address(typed).strip()
-    found = _VERSIONED.fullmatch(plain)
-    if found is None:
-        return plain, None
-    return (found[1], found[2]) if found[2] else (found[3], found[4])
+    reference = without_address(typed).strip()
+    match = _VERSIONED.fullmatch(reference)
+    if match is None:
+        return reference, None
+    return (match[1], match[2]) if match[2] else (match[3], match[4])

@@ -5,7 +5,11 @@ from __future__ import annotations
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.values import dataclass
 
-_READERS = {"asker": "{0}", "trusted": "{0} and all whom {0} trusts", "circle": "{0} and {0}'s team"}
+_READERS_TEMPLATES = {
+    "asker": "{0}",
+    "trusted": "{0} and all whom {0} trusts",
+    "circle": "{0} and {0}'s team",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +57,7 @@ class Passing:
 
     @property
     def readers_in_words(self) -> str:
-        return _READERS.get(self.readers or "", "{0} and the public").format(self.asker)
+        return _READERS_TEMPLATES.get(self.readers or "", "{0} and the public").format(self.asker)
 
 
 @dataclass(frozen=True, slots=True)

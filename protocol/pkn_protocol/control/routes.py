@@ -54,8 +54,8 @@ class Route(Generic[Request, Result]):
         self.parameters: Any = self.request if self.method == "GET" else parameters
         self.body: Any = None if self.request is self.parameters else self.request
         self.names = tuple(part[1:-1] for part in self.path.split("/") if part.startswith("{"))
-        is_usual = bool(self.parameters) or (self.method == "GET" and not self.names)
-        self.strict = strict or (is_usual and not lenient)
+        is_strict_by_default = bool(self.parameters) or (self.method == "GET" and not self.names)
+        self.strict = strict or (is_strict_by_default and not lenient)
         self.references: tuple[str, ...] = ()
         self.given_parameters: object = None
 
@@ -83,7 +83,9 @@ class Stream(Route[Request, Result], Generic[Request, Result, Event]):
     ) -> None:
         super().__init__(line, request, reply, about, **options)
         self.events = events
-        self.last = next((one for one in (StreamEvent.SUMMARY, StreamEvent.FINAL) if one in events), None)
+        self.last = next(
+            (event for event in (StreamEvent.SUMMARY, StreamEvent.FINAL) if event in events), None
+        )
         """The event that ends it; None if it may go on for ever."""
 
 

@@ -307,16 +307,30 @@ class CheckedFile:
     exported: int
 
 
-_OF = "/v1/items/{item}/sign-offs"
-RECORD = Route(f"GET {_OF}", RequestChoice, SignOffRecord, "List who has and has not read an item")
-ASK = Route(f"POST {_OF}/requests", AskRequest, SignOffWritten, "Ask members to read", status=201)
-REMIND = Route(f"POST {_OF}/reminders", RemindRequest, SignOffWritten, "Remind members", status=201)
-END_REQUEST = Route(f"POST {_OF}/end", RequestChoice, SignOffWritten, "End a request to read", status=201)
-SIGN = Route(f"POST {_OF}/signatures", SignRequest, SignOffWritten, "Sign as read", status=201)
-APPROVE = Route(f"POST {_OF}/approvals", SignRequest, SignOffWritten, "Approve a version", status=201)
-TO_SIGN = Route(f"GET {_OF}/text", NOTHING, TextToSign, "Tell whether the user has read a text")
-NOTE_SHOWN = Route(f"POST {_OF}/text", ShownText, TextToSign, "Note that the user was shown a text")
-CHANGES_SINCE = Route(f"GET {_OF}/changes", SinceRequest, ChangesSince, "Show changes since a signature")
-TABLE = Route(f"GET {_OF}/table", RequestChoice, Exported, "Export the record as CSV")
-PROOF = Route(f"GET {_OF}/proof", ProofRequest, Exported, "Export signatures for checking", slow=True)
+_SIGN_OFFS_PATH = "/v1/items/{item}/sign-offs"
+RECORD = Route(
+    f"GET {_SIGN_OFFS_PATH}", RequestChoice, SignOffRecord, "List who has and has not read an item"
+)
+ASK = Route(f"POST {_SIGN_OFFS_PATH}/requests", AskRequest, SignOffWritten, "Ask members to read", status=201)
+REMIND = Route(
+    f"POST {_SIGN_OFFS_PATH}/reminders", RemindRequest, SignOffWritten, "Remind members", status=201
+)
+END_REQUEST = Route(
+    f"POST {_SIGN_OFFS_PATH}/end", RequestChoice, SignOffWritten, "End a request to read", status=201
+)
+SIGN = Route(f"POST {_SIGN_OFFS_PATH}/signatures", SignRequest, SignOffWritten, "Sign as read", status=201)
+APPROVE = Route(
+    f"POST {_SIGN_OFFS_PATH}/approvals", SignRequest, SignOffWritten, "Approve a version", status=201
+)
+TO_SIGN = Route(f"GET {_SIGN_OFFS_PATH}/text", NOTHING, TextToSign, "Tell whether the user has read a text")
+NOTE_SHOWN = Route(
+    f"POST {_SIGN_OFFS_PATH}/text", ShownText, TextToSign, "Note that the user was shown a text"
+)
+CHANGES_SINCE = Route(
+    f"GET {_SIGN_OFFS_PATH}/changes", SinceRequest, ChangesSince, "Show changes since a signature"
+)
+TABLE = Route(f"GET {_SIGN_OFFS_PATH}/table", RequestChoice, Exported, "Export the record as CSV")
+PROOF = Route(
+    f"GET {_SIGN_OFFS_PATH}/proof", ProofRequest, Exported, "Export signatures for checking", slow=True
+)
 TO_READ = Route("GET /v1/to-read", NOTHING, ToRead, "List the requests that wait for the user")

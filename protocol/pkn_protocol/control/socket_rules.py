@@ -15,8 +15,8 @@ FOLDER_MODE = 0o700
 SOCKET_PATH_BYTES = 103
 # A name that does not depend on the environment: a daemon started by a service and a command started over
 # ssh must come to the same path.
-_RUNTIME_BASE = "/tmp"  # noqa: S108 - the folder made there is checked to be ours and of mode 0700
-_NAME_BYTES = 8
+_RUNTIME_ROOT = "/tmp"  # noqa: S108 - the folder made there is checked to be ours and of mode 0700
+_HOME_HASH_BYTES = 8
 
 # getsockopt's (level, option, length) by sys.platform, and the struct of the answer with the user id's place:
 # struct ucred of unix(7) {pid, uid, gid}; struct xucred of sys/ucred.h {version, uid, ...}.
@@ -41,8 +41,8 @@ def socket_path(home: str, user_id: int) -> str:
         return path
     from hashlib import blake2b
 
-    name = blake2b(home.encode("utf-8", "surrogateescape"), digest_size=_NAME_BYTES).hexdigest()
-    return f"{_RUNTIME_BASE}/pkn-{user_id}-{name}/{SOCKET_NAME}"
+    home_hash = blake2b(home.encode("utf-8", "surrogateescape"), digest_size=_HOME_HASH_BYTES).hexdigest()
+    return f"{_RUNTIME_ROOT}/pkn-{user_id}-{home_hash}/{SOCKET_NAME}"
 
 
 def check_folder(folder: str, *, mode: int, owner: int, is_link: bool, user_id: int) -> None:
@@ -68,13 +68,13 @@ def check_peer(platform: str, getsockopt: Callable[[int, int, int], bytes], user
         UnsafeSocket: the other end is another user, or the platform does not tell.
         OSError: the call failed (the other end is gone).
     """
-    found = _PEER_CREDENTIALS.get(platform)
-    if found is None:
+    credentials_option = _PEER_CREDENTIALS.get(platform)
+    if credentials_option is None:
         raise UnsafeSocket(f"{platform} does not tell who is at the other end of a socket")
-    level, option, form, place = found
-    answer = getsockopt(level, option, struct.calcsize(form))
-    if len(answer) != struct.calcsize(form):
+    level, option, struct_format, uid_index = credentials_option
+    credentials = getsockopt(level, option, struct.calcsize(struct_format))
+    if len(credentials) != struct.calcsize(struct_format):
         raise UnsafeSocket("the system's answer about the socket's other end cannot be read")
-    other: int = struct.unpack(form, answer)[place]
-    if other != user_id:
-        raise UnsafeSocket(f"the socket's other end is user {other}, not {user_id}")
+    peer_user_id: int = struct.unpack(struct_format, credentials)[uid_index]
+    if peer_user_id != user_id:
+        raise UnsafeSocket(f"the socket's other end is user {peer_user_id}, not {user_id}")

@@ -80,7 +80,7 @@ class OpenDefault:
 
 GIVE_LEADS = "give_leads"
 """The setting by which the user names their friends to friends and colleagues."""
-PARTNERS_LEARN = (
+GIVE_LEADS_WARNING = (
     "Your friends, and your colleagues in small teams, then learn which of your friends publish. "
     "They keep those people's public summaries, and so find them while you are offline."
 )

@@ -129,7 +129,7 @@ class NoticeCode(Enum):
     DIAL_DENIED = auto()
     MERGE_CONFLICT = auto()
 
-    def marks(self, *texts: object) -> bool:
+    def matches(self, *texts: object) -> bool:
         """Tell whether any of these is a notice with this code."""
         return any(isinstance(text, Notice) and text.code is self for text in texts)
 
@@ -148,5 +148,5 @@ class Notice(str):
 
 def joined(text: str, advice: str) -> str:
     """A sentence and its advice in one; the next step of the advice is kept."""
-    whole = "; ".join(part for part in (text, advice) if part)
-    return Notice(whole, advice.next_step) if isinstance(advice, Notice) else whole
+    sentence = "; ".join(part for part in (text, advice) if part)
+    return Notice(sentence, advice.next_step) if isinstance(advice, Notice) else sentence

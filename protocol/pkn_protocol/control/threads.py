@@ -15,7 +15,7 @@ MAX_VOUCHED = 3
 
 One person may use many names, and several friends may have vouched for them.
 """
-_FAR = 99
+_STRANGER_DISTANCE = 99
 
 
 def in_threads(
@@ -25,23 +25,28 @@ def in_threads(
 
     A solution's thread comes first. Marks without words of their own are left out, unless they were answered.
     """
-    answered, solutions = {one.reply_to for one in comments}, {one.answer for one in verdicts}
+    answered_ids, solution_ids = (
+        {comment.reply_to for comment in comments},
+        {verdict.answer for verdict in verdicts},
+    )
     comments = [
-        one for one in comments if not one.mark or mark_note(one.text, one.mark) or one.id in answered
+        comment
+        for comment in comments
+        if not comment.mark or mark_note(comment.text, comment.mark) or comment.id in answered_ids
     ]
-    known = {comment.id for comment in comments}
+    comment_ids = {comment.id for comment in comments}
     replies = defaultdict[str | None, list[Comment]](list)
     for comment in reversed(comments):
-        replies[comment.reply_to if comment.reply_to in known else None].append(comment)
-    waiting = [(0, comment) for comment in sorted(replies[None], key=_distance, reverse=True)]
-    waiting.sort(key=lambda thread: thread[1].id in solutions)
-    left = {comment.id: comment for comment in comments}
-    while waiting or left:
+        replies[comment.reply_to if comment.reply_to in comment_ids else None].append(comment)
+    stack = [(0, comment) for comment in sorted(replies[None], key=_sort_distance, reverse=True)]
+    stack.sort(key=lambda thread: thread[1].id in solution_ids)
+    remaining = {comment.id: comment for comment in comments}
+    while stack or remaining:
         # Two edited comments may answer each other: one of them then begins the thread.
-        depth, comment = waiting.pop() if waiting else (0, next(iter(left.values())))
-        if left.pop(comment.id, None) is not None:
+        depth, comment = stack.pop() if stack else (0, next(iter(remaining.values())))
+        if remaining.pop(comment.id, None) is not None:
             yield depth, comment
-            waiting += [(depth + 1, reply) for reply in replies[comment.id]]
+            stack += [(depth + 1, reply) for reply in replies[comment.id]]
 
 
 def unfolded(ordered: Sequence[Comment]) -> set[str]:
@@ -52,31 +57,31 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
     """
     by_id = {comment.id: comment for comment in ordered}
     vouched = [comment for comment in ordered if comment.voucher is not None]
-    shown = set[str]()
+    visible_ids = set[str]()
     for comment in ordered:
         if is_by_stranger(comment) or comment.voucher is not None:
             continue
-        at: Comment | None = comment
-        while at is not None and at.id not in shown:
-            shown.add(at.id)
-            at = by_id.get(at.reply_to or "")
-    through = set[str | None]()
-    further = []
+        ancestor: Comment | None = comment
+        while ancestor is not None and ancestor.id not in visible_ids:
+            visible_ids.add(ancestor.id)
+            ancestor = by_id.get(ancestor.reply_to or "")
+    used_vouchers = set[str | None]()
+    extra_ids = []
     for comment in vouched:
-        if comment.id in shown or (comment.reply_to in by_id and comment.reply_to not in shown):
+        if comment.id in visible_ids or (comment.reply_to in by_id and comment.reply_to not in visible_ids):
             continue
-        if comment.voucher in through:
-            further.append(comment.id)
+        if comment.voucher in used_vouchers:
+            extra_ids.append(comment.id)
         else:
-            through.add(comment.voucher)
-            shown.add(comment.id)
-    shown.update(further[: max(0, MAX_VOUCHED - len(through))])
-    return shown
+            used_vouchers.add(comment.voucher)
+            visible_ids.add(comment.id)
+    visible_ids.update(extra_ids[: max(0, MAX_VOUCHED - len(used_vouchers))])
+    return visible_ids
 
 
 def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
     """Label the solution of a question, and a mark that does not count for the text that is shown."""
-    if any(one.answer == comment.id for one in verdicts):
+    if any(verdict.answer == comment.id for verdict in verdicts):
         return "solution"
     if comment.resolved:
         return "resolved"
@@ -88,23 +93,25 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
         return "to be passed on" if comment.reply_to else "for the asker"
     if comment.mark == "closed":
         return ""
-    return "not a current mark" if comment.mark and all(one.id != comment.id for one in verdicts) else ""
+    return (
+        "not a current mark" if comment.mark and all(verdict.id != comment.id for verdict in verdicts) else ""
+    )
 
 
 def is_by_stranger(comment: Comment) -> bool:
     return comment.distance is None and not (comment.own or comment.in_circle or comment.through)
 
 
-def _distance(comment: Comment) -> int:
+def _sort_distance(comment: Comment) -> int:
     """Return a comment's distance. The user's own stand among those of the people whom they trust."""
-    return 1 if comment.own else _FAR if comment.distance is None else comment.distance
+    return 1 if comment.own else _STRANGER_DISTANCE if comment.distance is None else comment.distance
 
 
 def without_decisions(comments: Sequence[Comment]) -> list[Comment]:
     """Leave out the replies that only accept or decline: the suggestion shows its state."""
-    decisions = {one.suggestion.decision for one in comments if one.suggestion is not None}
-    decisions -= {one.reply_to for one in comments}
-    return [one for one in comments if one.id not in decisions]
+    decision_ids = {comment.suggestion.decision for comment in comments if comment.suggestion is not None}
+    decision_ids -= {comment.reply_to for comment in comments}
+    return [comment for comment in comments if comment.id not in decision_ids]
 
 
 add_aliases(globals())

@@ -27,7 +27,7 @@ class Parcels:
     """Outgoing records by neighbour and author."""
 
     def __init__(self) -> None:
-        self.told: dict[AuthorId, set[DeviceId]] = {}
+        self.lazy_recipients: dict[AuthorId, set[DeviceId]] = {}
         """The lazy neighbours chosen for each author, so that they hear of the whole batch."""
         self._records: dict[tuple[DeviceId, AuthorId], list[Fresh]] = {}
         self._hops: dict[tuple[DeviceId, AuthorId], int] = {}
@@ -39,15 +39,15 @@ class Parcels:
     def pushes(self) -> Iterable[SendPush]:
         for (device, author), records in self._records.items():
             hops = self._hops[(device, author)]
-            part: list[Cid] = []
+            batch: list[Cid] = []
             size = 0
             for fresh in records:
-                if part and (size + fresh.size > MAX_RECORD_BYTES or len(part) >= MAX_FETCHED_RECORDS):
-                    yield SendPush(device, author, tuple(part), hops)
-                    part, size = [], 0
-                part.append(fresh.id)
+                if batch and (size + fresh.size > MAX_RECORD_BYTES or len(batch) >= MAX_FETCHED_RECORDS):
+                    yield SendPush(device, author, tuple(batch), hops)
+                    batch, size = [], 0
+                batch.append(fresh.id)
                 size += fresh.size
-            yield SendPush(device, author, tuple(part), hops)
+            yield SendPush(device, author, tuple(batch), hops)
 
 
 def announce_messages(
@@ -57,13 +57,13 @@ def announce_messages(
     lists: list[Names] = []
     count = 0
     for (author, hops), shorts in found.items():
-        for at in range(0, len(shorts), MAX_ANNOUNCED_IDS):
-            part = tuple(shorts[at : at + MAX_ANNOUNCED_IDS])
-            if lists and (count + len(part) > MAX_ANNOUNCED_IDS or len(lists) >= MAX_ANNOUNCED_AUTHORS):
+        for offset in range(0, len(shorts), MAX_ANNOUNCED_IDS):
+            batch = tuple(shorts[offset : offset + MAX_ANNOUNCED_IDS])
+            if lists and (count + len(batch) > MAX_ANNOUNCED_IDS or len(lists) >= MAX_ANNOUNCED_AUTHORS):
                 yield SendAnnounce(device, tuple(lists))
                 lists, count = [], 0
-            lists.append(Names(author, part, hops))
-            count += len(part)
+            lists.append(Names(author, batch, hops))
+            count += len(batch)
     if lists:
         yield SendAnnounce(device, tuple(lists))
 
@@ -98,15 +98,15 @@ class Announcements:
         self, neighbours: list[Neighbour], author: AuthorId, parcels: Parcels, now: int
     ) -> list[Neighbour]:
         """Choose the eager and new neighbours, and a few random others that stay the same for a batch."""
-        told = [n for n in neighbours if n.is_new(now) or n.is_eager(author)]
+        always_notified = [n for n in neighbours if n.is_new(now) or n.is_eager(author)]
         others = [n for n in neighbours if not (n.is_new(now) or n.is_eager(author))]
-        chosen = parcels.told.setdefault(author, set())
-        few = [n for n in others if n.device in chosen]
-        others = [n for n in others if n.device not in chosen]
-        while others and len(few) < self._limits.lazy:
-            few.append(others.pop(int(self._random() * len(others))))
-            chosen.add(few[-1].device)
-        return told + few
+        lazy_devices = parcels.lazy_recipients.setdefault(author, set())
+        sampled = [n for n in others if n.device in lazy_devices]
+        others = [n for n in others if n.device not in lazy_devices]
+        while others and len(sampled) < self._limits.lazy:
+            sampled.append(others.pop(int(self._random() * len(others))))
+            lazy_devices.add(sampled[-1].device)
+        return always_notified + sampled
 
     def tell_missed(self, neighbour: Neighbour, now: int, effects: list[Effect]) -> None:
         """Announce recent records to a neighbour that joins the tree, since it may have missed them."""
@@ -133,15 +133,15 @@ class Announcements:
             neighbour.flush_at = now + int(self._limits.announce_after * (1 + self._random()))
 
     def _flush(self, neighbour: Neighbour, now: int, effects: list[Effect]) -> None:
-        found: dict[tuple[AuthorId, int], list[ShortId]] = {}
+        grouped_ids: dict[tuple[AuthorId, int], list[ShortId]] = {}
         for name in neighbour.queue:
             entry = self._history.get(name, now)
             if entry is None or entry.fresh is None or entry.known_by & neighbour.bit:
                 continue
             entry.told |= neighbour.bit
-            found.setdefault((name.author, next_hop(entry.hops)), []).append(name.short)
+            grouped_ids.setdefault((name.author, next_hop(entry.hops)), []).append(name.short)
         neighbour.queue.clear()
         neighbour.flush_at = None
-        if found and neighbour.settled_at is None:
+        if grouped_ids and neighbour.settled_at is None:
             neighbour.settled_at = now + self._limits.new_for
-        effects += announce_messages(neighbour.device, found)
+        effects += announce_messages(neighbour.device, grouped_ids)

@@ -81,10 +81,10 @@ class History:
     def add(self, name: Name, entry: Entry) -> None:
         self._entries.pop(name, None)
         self._entries[name] = entry
-        oldest = entry.since - self._limits.history_for
+        cutoff = entry.since - self._limits.history_for
         while self._entries:
-            first = next(iter(self._entries.values()))
-            if len(self._entries) <= self._limits.history and first.since >= oldest:
+            oldest = next(iter(self._entries.values()))
+            if len(self._entries) <= self._limits.history and oldest.since >= cutoff:
                 break
             self._entries.popitem(last=False)
 

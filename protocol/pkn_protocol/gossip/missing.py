@@ -55,7 +55,7 @@ class MissingRecords:
     def __init__(self, limits: BroadcastLimits) -> None:
         self._limits = limits
         self._missing: dict[Name, Missing] = {}
-        self._count: dict[DeviceId, int] = {}
+        self._count_by_announcer: dict[DeviceId, int] = {}
         self._heap: list[tuple[int, Name]] = []
 
     def __len__(self) -> int:
@@ -76,9 +76,9 @@ class MissingRecords:
                 if missing.asked is None and due < missing.due:
                     self._schedule(name, missing, due)
             return True
-        if self._count.get(device, 0) >= self._limits.missing_each:
+        if self._count_by_announcer.get(device, 0) >= self._limits.missing_each:
             return False
-        self._count[device] = self._count.get(device, 0) + 1
+        self._count_by_announcer[device] = self._count_by_announcer.get(device, 0) + 1
         self._missing[name] = missing = Missing(now, device, [device], due)
         missing.note(hops, neighbour)
         self._schedule(name, missing, due)
@@ -88,9 +88,9 @@ class MissingRecords:
         """Stop waiting for a record."""
         missing = self._missing.pop(name, None)
         if missing is not None:
-            self._count[missing.charged] -= 1
-            if not self._count[missing.charged]:
-                del self._count[missing.charged]
+            self._count_by_announcer[missing.charged] -= 1
+            if not self._count_by_announcer[missing.charged]:
+                del self._count_by_announcer[missing.charged]
         return missing
 
     def asked_beside(self, name: Name, device: DeviceId) -> None:
@@ -99,23 +99,23 @@ class MissingRecords:
 
     def due(self, now: int, again_after: int) -> Due:
         """Return the requests due now, and count the previous ones as failed."""
-        found = Due()
+        requests = Due()
         while self._heap and self._heap[0][0] <= now:
-            at, name = heappop(self._heap)
+            due_at, name = heappop(self._heap)
             missing = self._missing.get(name)
-            if missing is None or missing.due != at:
+            if missing is None or missing.due != due_at:
                 continue
             if missing.asked is not None:
-                found.in_vain.setdefault(missing.asked, []).append(name)
+                requests.in_vain.setdefault(missing.asked, []).append(name)
                 if missing.asked not in missing.beside:
-                    found.no_way.add((missing.asked, name.author))
+                    requests.no_way.add((missing.asked, name.author))
             if not missing.waiting:
                 self.came(name)
                 continue
             missing.asked = missing.waiting.pop(0)
-            found.asks.setdefault(missing.asked, []).append(name)
+            requests.asks.setdefault(missing.asked, []).append(name)
             self._schedule(name, missing, now + again_after)
-        return found
+        return requests
 
     def gone(self, neighbour: Neighbour, now: int, is_urgent: Callable[[Name], bool]) -> None:
         """Reassign a departed neighbour's requests. `is_urgent` marks records without a path in the tree."""
@@ -131,16 +131,16 @@ class MissingRecords:
                 self.came(name)
             elif was_asked or (missing.asked is None and is_urgent(name)):
                 self._schedule(name, missing, now)
-        count = self._count.pop(device, 0)
+        count = self._count_by_announcer.pop(device, 0)
         if count:
-            self._recharge(device)
+            self._reassign_charges(device)
 
     def next_due(self) -> int | None:
         while self._heap:
-            at, name = self._heap[0]
+            due_at, name = self._heap[0]
             missing = self._missing.get(name)
-            if missing is not None and missing.due == at:
-                return at
+            if missing is not None and missing.due == due_at:
+                return due_at
             heappop(self._heap)
         return None
 
@@ -151,15 +151,17 @@ class MissingRecords:
             self._heap = [(missing.due, name) for name, missing in self._missing.items()]
             heapify(self._heap)
 
-    def _recharge(self, device: DeviceId) -> None:
+    def _reassign_charges(self, device: DeviceId) -> None:
         """Charge a departed neighbour's records to other announcers."""
         for missing in self._missing.values():
             if missing.charged == device:
                 missing.charged = missing.asked if missing.asked is not None else missing.waiting[0]
-                self._count[missing.charged] = self._count.get(missing.charged, 0) + 1
+                self._count_by_announcer[missing.charged] = (
+                    self._count_by_announcer.get(missing.charged, 0) + 1
+                )
 
 
-_LONGER, _SHORTER = 1.2, 0.98
+_TIMEOUT_GROWTH, _TIMEOUT_DECAY = 1.2, 0.98
 
 
 class Grafts:
@@ -180,11 +182,11 @@ class Grafts:
         self._trees = trees
         self._random = chance
         self._limits = limits
-        self._patience: float = limits.patience
+        self._timeout: float = limits.patience
 
     def wait(self) -> int:
         """Return how long to wait for the tree to deliver an announced record."""
-        return int(self._patience * (1 + self._random()))
+        return int(self._timeout * (1 + self._random()))
 
     def look_at_doubts(self, now: int, effects: list[Effect]) -> None:
         """Repair the tree for records that arrived only outside it."""
@@ -199,12 +201,12 @@ class Grafts:
         A shorter one wastes traffic, and a longer one delays lost records.
         """
         limits = self._limits
-        patience = self._patience * (_LONGER if in_vain else _SHORTER)
-        self._patience = min(limits.most_patience, max(limits.patience, patience))
+        timeout = self._timeout * (_TIMEOUT_GROWTH if in_vain else _TIMEOUT_DECAY)
+        self._timeout = min(limits.most_patience, max(limits.patience, timeout))
 
     def ask(self, now: int, effects: list[Effect]) -> None:
         """Send due requests, and charge neighbours that did not deliver."""
-        due = self._missing.due(now, max(self._limits.graft_again, int(3 * self._patience)))
+        due = self._missing.due(now, max(self._limits.graft_again, int(3 * self._timeout)))
         for device, author in due.no_way:
             if (neighbour := self._neighbours.get(device)) is not None:
                 self._trees.gave_nothing(neighbour, author)
@@ -221,8 +223,8 @@ class Grafts:
                     for short in shorts:
                         self._missing.asked_beside(Name(author, short), device)
                 effects += (
-                    SendGraft(device, author, tuple(shorts[at : at + MAX_FETCHED_RECORDS]), tree)
-                    for at in range(0, len(shorts), MAX_FETCHED_RECORDS)
+                    SendGraft(device, author, tuple(shorts[offset : offset + MAX_FETCHED_RECORDS]), tree)
+                    for offset in range(0, len(shorts), MAX_FETCHED_RECORDS)
                 )
         for device, names in due.in_vain.items():
             neighbour = self._neighbours.get(device)

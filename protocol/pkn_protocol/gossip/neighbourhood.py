@@ -57,7 +57,7 @@ class NeighbourCandidate(Generic[Key]):
     holds: frozenset[AuthorId] = frozenset()
     sections: frozenset[str] = frozenset()
     """The sections that its person shares with the user."""
-    picked: bool = False
+    is_newly_added: bool = False
     """Whether the user added that person to one lately, so that they may not know of it."""
 
 
@@ -67,11 +67,11 @@ class Neighbourhood(Generic[Key]):
     def __init__(self, *, chance: Callable[[], float], limits: ViewLimits | None = None) -> None:
         self.limits = limits or ViewLimits()
         self._random = chance
-        self._wanted: frozenset[AuthorId] = frozenset()
+        self._wanted_authors: frozenset[AuthorId] = frozenset()
         self._neighbours: dict[Key, NeighbourCandidate[Key]] = {}
-        self._exchanges: tuple[float, float] | None = None
+        self._exchange_times: tuple[float, float] | None = None
         self._newcomers: set[Key] = set()
-        self._told: dict[Key, frozenset[str]] = {}
+        self._notified_sections: dict[Key, frozenset[str]] = {}
 
     @property
     def neighbours(self) -> Collection[Key]:
@@ -79,22 +79,22 @@ class Neighbourhood(Generic[Key]):
 
     def wanted(self, authors: Collection[AuthorId]) -> None:
         """Set the authors that HOLDERS neighbours should hold."""
-        self._wanted = frozenset(authors)
+        self._wanted_authors = frozenset(authors)
 
     def describe(self, candidate: NeighbourCandidate[Key]) -> None:
         """Update a neighbour's trust and held authors."""
         if candidate.key in self._neighbours:
-            self._note(candidate)
+            self._store_neighbour(candidate)
 
     def connected(self, candidate: NeighbourCandidate[Key]) -> Key | None:
         """Add an inbound or outbound neighbour. Return the one to evict, if any."""
-        self._note(candidate)
+        self._store_neighbour(candidate)
         if candidate.key in self._newcomers:
             self._newcomers.discard(candidate.key)
             if len(self._neighbours) > self.limits.target:
-                return self._least_useful(spared=candidate.key)
+                return self._choose_eviction(spared=candidate.key)
         if len(self._neighbours) > self.limits.most:
-            return self._least_useful(spared=None)
+            return self._choose_eviction(spared=None)
         return None
 
     def disconnected(self, key: Key) -> None:
@@ -113,95 +113,105 @@ class Neighbourhood(Generic[Key]):
     ) -> list[Key]:
         """Choose the `ready` candidates to dial. `others` counts those available later."""
         limits = self.limits
-        room = limits.dials - len(under_way)
+        free_slots = limits.dials - len(under_way)
         if len(self._neighbours) + len(ready) + len(under_way) + others > limits.full:
-            if room > 0 and (members := self._for_sections(ready, under_way, room)):
+            if free_slots > 0 and (members := self._choose_section_members(ready, under_way, free_slots)):
                 return members
-            places = limits.target - len(self._neighbours) - len(under_way)
-            room = min(room, places)
-            if places <= 0 and ready and not under_way:
-                newcomer = self._exchanged(ready, now)
+            below_target = limits.target - len(self._neighbours) - len(under_way)
+            free_slots = min(free_slots, below_target)
+            if below_target <= 0 and ready and not under_way:
+                newcomer = self._choose_newcomer(ready, now)
                 self._newcomers = set() if newcomer is None else {newcomer}
                 return [] if newcomer is None else [newcomer]
-        return self._pick(list(ready), under_way, room) if room > 0 and ready else []
+        return self._fill_slots(list(ready), under_way, free_slots) if free_slots > 0 and ready else []
 
     def next_exchanges(self, now: float) -> tuple[float, float]:
         """Return the times of the next exchange, with and without a missing wanted author."""
-        if self._exchanges is None:
-            limits, stretch = self.limits, min(len(self._wanted) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
+        if self._exchange_times is None:
+            limits, stretch = self.limits, min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
             # By chance, so that some are early when all have started together.
-            every = limits.exchange_every * (1 + 2 * (stretch - 1) * self._random() if stretch > 1 else 1)
-            self._exchanges = now + min(limits.exchange_when_lacking, every), now + every
-        return self._exchanges
+            interval = limits.exchange_every * (1 + 2 * (stretch - 1) * self._random() if stretch > 1 else 1)
+            self._exchange_times = now + min(limits.exchange_when_lacking, interval), now + interval
+        return self._exchange_times
 
-    def _note(self, neighbour: NeighbourCandidate[Key]) -> None:
+    def _store_neighbour(self, neighbour: NeighbourCandidate[Key]) -> None:
         self._neighbours[neighbour.key] = neighbour
-        if neighbour.picked:
-            self._told[neighbour.key] = neighbour.sections
+        if neighbour.is_newly_added:
+            self._notified_sections[neighbour.key] = neighbour.sections
 
-    def _for_sections(
+    def _choose_section_members(
         self,
         ready: Sequence[NeighbourCandidate[Key]],
-        under_way: Iterable[NeighbourCandidate[Key]],
-        room: int,
+        dialling: Iterable[NeighbourCandidate[Key]],
+        free_slots: int,
     ) -> list[Key]:
         """Choose members of the sections that have the fewest neighbours, and those who may not know one."""
-        taken = [one for one in (*self._neighbours.values(), *under_way) if one.sections]
-        members, chosen = [one for one in ready if one.sections], list[Key]()
-        counts = _in_sections(taken)
+        active = [candidate for candidate in (*self._neighbours.values(), *dialling) if candidate.sections]
+        members, chosen = [candidate for candidate in ready if candidate.sections], list[Key]()
+        counts = _count_by_section(active)
 
-        def need(one: NeighbourCandidate[Key]) -> int:
-            is_untold = one.picked and not one.sections <= self._told.get(one.key, frozenset())
+        def urgency(candidate: NeighbourCandidate[Key]) -> int:
+            needs_notifying = (
+                candidate.is_newly_added
+                and not candidate.sections <= self._notified_sections.get(candidate.key, frozenset())
+            )
             # A quarter of the slots stays free of them, or each dial would evict another one.
-            if len(taken) + len(chosen) >= self.limits.most * 3 // 4:
-                return is_untold
-            return max(is_untold, *(SECTION_NEIGHBOURS - counts[name] for name in one.sections))
+            if len(active) + len(chosen) >= self.limits.most * 3 // 4:
+                return needs_notifying
+            return max(needs_notifying, *(SECTION_NEIGHBOURS - counts[name] for name in candidate.sections))
 
-        while len(chosen) < room and (members := [one for one in members if need(one) > 0]):
-            best = max(members, key=lambda one: (need(one), self._random()))
+        while len(chosen) < free_slots and (members := [member for member in members if urgency(member) > 0]):
+            best = max(members, key=lambda member: (urgency(member), self._random()))
             members.remove(best)
             chosen.append(best.key)
             counts.update(best.sections)
         return chosen
 
-    def _exchanged(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
+    def _choose_newcomer(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
         """Choose a newcomer if an exchange is due, preferring one that holds missing authors."""
-        missing = self._wanted.difference(*(c.holds for c in self._neighbours.values()))
+        missing = self._wanted_authors.difference(*(c.holds for c in self._neighbours.values()))
         gains = [(len(c.holds & missing), self._random(), c.key) for c in ready]
         gain, _, best = max(gains, key=lambda entry: entry[:2])
         early, late = self.next_exchanges(now)
         if now < (early if gain else late):
             return None
-        self._exchanges = None
+        self._exchange_times = None
         self.next_exchanges(now)
         return best if gain else ready[int(self._random() * len(ready))].key
 
-    def _pick(
-        self, ready: list[NeighbourCandidate[Key]], under_way: Iterable[NeighbourCandidate[Key]], room: int
+    def _fill_slots(
+        self,
+        ready: list[NeighbourCandidate[Key]],
+        dialling: Iterable[NeighbourCandidate[Key]],
+        free_slots: int,
     ) -> list[Key]:
         """Fill a quarter of the slots with trusted devices, up to half for rare authors, the rest at
         random."""
         chosen: list[Key] = []
-        taken = [*self._neighbours.values(), *under_way]
-        held = self._held(taken) if len(taken) < self.limits.target // 2 else {}
-        trusted = sum(candidate.trusted for candidate in taken)
-        while len(chosen) < room and ready:
-            candidate = self._best(ready, held, trusted, len(taken) + len(chosen))
+        active = [*self._neighbours.values(), *dialling]
+        holder_counts = self._count_holders(active) if len(active) < self.limits.target // 2 else {}
+        trusted_count = sum(candidate.trusted for candidate in active)
+        while len(chosen) < free_slots and ready:
+            candidate = self._best_candidate(ready, holder_counts, trusted_count, len(active) + len(chosen))
             ready.remove(candidate)
             chosen.append(candidate.key)
-            trusted += candidate.trusted
-            for author in candidate.holds & self._wanted:
-                held[author] = held.get(author, 0) + 1
+            trusted_count += candidate.trusted
+            for author in candidate.holds & self._wanted_authors:
+                holder_counts[author] = holder_counts.get(author, 0) + 1
         return chosen
 
-    def _best(
-        self, ready: list[NeighbourCandidate[Key]], held: dict[AuthorId, int], trusted: int, taken: int
+    def _best_candidate(
+        self,
+        ready: list[NeighbourCandidate[Key]],
+        holder_counts: dict[AuthorId, int],
+        trusted_count: int,
+        used_slots: int,
     ) -> NeighbourCandidate[Key]:
         friends = [candidate for candidate in ready if candidate.trusted]
-        if friends and trusted < self.limits.target // 4:
+        if friends and trusted_count < self.limits.target // 4:
             return friends[int(self._random() * len(friends))]
-        if taken < self.limits.target // 2:
-            rare = {author for author in self._wanted if held.get(author, 0) < HOLDERS}
+        if used_slots < self.limits.target // 2:
+            rare = {author for author in self._wanted_authors if holder_counts.get(author, 0) < HOLDERS}
             gain, _, best = max(
                 ((len(c.holds & rare), self._random(), c) for c in ready), key=lambda entry: entry[:2]
             )
@@ -209,11 +219,13 @@ class Neighbourhood(Generic[Key]):
                 return best
         return ready[int(self._random() * len(ready))]
 
-    def _held(self, candidates: Iterable[NeighbourCandidate[Key]]) -> dict[AuthorId, int]:
+    def _count_holders(self, candidates: Iterable[NeighbourCandidate[Key]]) -> dict[AuthorId, int]:
         """Count the holders of each wanted author."""
-        return Counter(chain.from_iterable(candidate.holds & self._wanted for candidate in candidates))
+        return Counter(
+            chain.from_iterable(candidate.holds & self._wanted_authors for candidate in candidates)
+        )
 
-    def _least_useful(self, spared: Key | None) -> Key | None:
+    def _choose_eviction(self, spared: Key | None) -> Key | None:
         """Choose a random neighbour of the lowest class to evict.
 
         Strangers go first, then near peers, then holders of rare authors, then the trusted quarter
@@ -222,29 +234,32 @@ class Neighbourhood(Generic[Key]):
         candidates = [c for c in self._neighbours.values() if c.key != spared]
         if not candidates:
             return None
-        held = self._held(self._neighbours.values())
-        trusted = sum(candidate.trusted for candidate in candidates)
-        sections = _in_sections(self._neighbours.values())
-        ranked = [(self._use(c, held, trusted, sections), self._random(), c.key) for c in candidates]
+        holder_counts = self._count_holders(self._neighbours.values())
+        trusted_count = sum(candidate.trusted for candidate in candidates)
+        section_counts = _count_by_section(self._neighbours.values())
+        ranked = [
+            (self._usefulness(c, holder_counts, trusted_count, section_counts), self._random(), c.key)
+            for c in candidates
+        ]
         return min(ranked, key=lambda entry: entry[:2])[2]
 
-    def _use(
+    def _usefulness(
         self,
         candidate: NeighbourCandidate[Key],
-        held: dict[AuthorId, int],
-        trusted: int,
-        sections: Counter[str],
+        holder_counts: dict[AuthorId, int],
+        trusted_count: int,
+        section_counts: Counter[str],
     ) -> int:
-        if any(sections[name] <= SECTION_NEIGHBOURS for name in candidate.sections):
+        if any(section_counts[name] <= SECTION_NEIGHBOURS for name in candidate.sections):
             return 3
-        if candidate.trusted and trusted <= self.limits.target // 4:
+        if candidate.trusted and trusted_count <= self.limits.target // 4:
             return 3
-        if any(held[author] <= HOLDERS for author in candidate.holds & self._wanted):
+        if any(holder_counts[author] <= HOLDERS for author in candidate.holds & self._wanted_authors):
             return 2
         return 1 if candidate.near or candidate.trusted else 0
 
 
-def _in_sections(candidates: Iterable[NeighbourCandidate[Key]]) -> Counter[str]:
+def _count_by_section(candidates: Iterable[NeighbourCandidate[Key]]) -> Counter[str]:
     return Counter(chain.from_iterable(candidate.sections for candidate in candidates))
 
 

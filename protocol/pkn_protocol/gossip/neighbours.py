@@ -38,14 +38,14 @@ class Branch:
         if tree is Tree.EVERYBODY and self.shared is not eager:
             self.shared = eager
             self._duplicate_of = None
-        self._keep(author, eager)
+        self._set_author_state(author, eager)
 
     def used(self, author: AuthorId) -> None:
         """Pin a used link in the author's tree, so that it outlasts changes of the shared one."""
         if self.is_eager(author):
-            self._keep(author, True)
+            self._set_author_state(author, True)
 
-    def _keep(self, author: AuthorId, eager: bool) -> None:
+    def _set_author_state(self, author: AuthorId, eager: bool) -> None:
         self._own[author] = eager
         self._own.move_to_end(author)
         if len(self._own) > self.most_authors:
@@ -55,8 +55,8 @@ class Branch:
         """Return the tree to leave after a duplicate. A second author's duplicate means the shared one."""
         if not self.shared:
             return Tree.AUTHOR
-        before, self._duplicate_of = self._duplicate_of, author
-        return Tree.AUTHOR if before in (None, author) else Tree.EVERYBODY
+        previous_author, self._duplicate_of = self._duplicate_of, author
+        return Tree.AUTHOR if previous_author in (None, author) else Tree.EVERYBODY
 
 
 @dataclass(slots=True)
@@ -92,31 +92,31 @@ class Neighbours:
     def __init__(self, interests: Interests, limits: BroadcastLimits) -> None:
         self._interests = interests
         self._limits = limits
-        self._all: dict[DeviceId, Neighbour] = {}
+        self._by_device: dict[DeviceId, Neighbour] = {}
 
     def __iter__(self) -> Iterator[Neighbour]:
-        return iter(self._all.values())
+        return iter(self._by_device.values())
 
     def __len__(self) -> int:
-        return len(self._all)
+        return len(self._by_device)
 
     def get(self, device: DeviceId | None) -> Neighbour | None:
-        return None if device is None else self._all.get(device)
+        return None if device is None else self._by_device.get(device)
 
     def add(self, device: DeviceId, *, speaks: bool) -> Neighbour:
-        taken = self.bits(self._all)
+        used_bits = self.bits(self._by_device)
         bit = 1
-        while bit & taken:
+        while bit & used_bits:
             bit <<= 1
-        neighbour = self._all[device] = Neighbour.make(device, bit, speaks=speaks, limits=self._limits)
+        neighbour = self._by_device[device] = Neighbour.make(device, bit, speaks=speaks, limits=self._limits)
         return neighbour
 
     def remove(self, device: DeviceId) -> Neighbour | None:
-        return self._all.pop(device, None)
+        return self._by_device.pop(device, None)
 
     def bits(self, devices: Iterable[DeviceId]) -> int:
         """Return the bit set of the devices that are still neighbours."""
-        return sum({self._all[device].bit for device in devices if device in self._all})
+        return sum({self._by_device[device].bit for device in devices if device in self._by_device})
 
     def takers(self, fresh: Fresh, known_by: int) -> list[Neighbour]:
         """Return the neighbours that still need this record and may read it."""

@@ -81,7 +81,7 @@ class Broadcast:
         self._grafts = Grafts(
             self._neighbours, self._history, self._missing, self._trees, chance, self._limits
         )
-        self._wake: int | None = None
+        self._scheduled_wake: int | None = None
         self.next_wake: int | None = None
         """Time of the next `timer` call."""
 
@@ -114,14 +114,14 @@ class Broadcast:
         if neighbour.branch.shared:
             self._trees.health.lost_link()
         self._missing.gone(neighbour, now, lambda name: not self._neighbours.has_way(name.author))
-        return self._done([])
+        return self._finish_effects([])
 
     def stored(
         self, records: Sequence[Fresh], source: DeviceId | None, how: ArrivalMode, now: int
     ) -> Effects:
         """Relay stored records that `source` sent."""
         sender = self._neighbours.get(source)
-        new: list[tuple[Name, Entry, Fresh]] = []
+        to_relay: list[tuple[Name, Entry, Fresh]] = []
         for fresh in records:
             name = Name(fresh.author, short_id(fresh.id))
             entry = self._history.get(name, now)
@@ -132,19 +132,19 @@ class Broadcast:
                 continue
             if entry.state is State.ASKED and sender is not None and not sender.is_eager(fresh.author):
                 self._trees.health.doubt(name, sender.device, now)
-            beside = how is ArrivalMode.FETCHED or entry.state is State.ASKED
-            entry.state = State.FETCHED if beside else State.PASSED_ON
+            is_outside_tree = how is ArrivalMode.FETCHED or entry.state is State.ASKED
+            entry.state = State.FETCHED if is_outside_tree else State.PASSED_ON
             entry.fresh = fresh
             if (missing := self._missing.came(name)) is not None:
                 entry.known_by |= missing.tellers
             if sender is not None:
                 entry.known_by |= sender.bit
-            new.append((name, entry, fresh))
+            to_relay.append((name, entry, fresh))
         effects: list[Effect] = []
         parcels = Parcels()
-        for name, entry, fresh in new:
-            self._pass_on(name, entry, fresh, how, parcels, now, effects)
-        return self._done([*parcels.pushes(), *effects])
+        for name, entry, fresh in to_relay:
+            self._relay_record(name, entry, fresh, how, parcels, now, effects)
+        return self._finish_effects([*parcels.pushes(), *effects])
 
     def settled(self, author: AuthorId, ids: Iterable[Cid], source: DeviceId | None, now: int) -> Effects:
         """Note records that were refused, or are held but not relayed."""
@@ -160,7 +160,7 @@ class Broadcast:
             self._missing.came(name)
             if sender is not None:
                 entry.known_by |= sender.bit
-        return self._done([])
+        return self._finish_effects([])
 
     def push_received(
         self, device: DeviceId, author: AuthorId, ids: Sequence[Cid], hops: int, now: int
@@ -169,7 +169,7 @@ class Broadcast:
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
-        by_tree = asked = late = duplicates = 0
+        by_tree = requested = late = duplicates = 0
         nearest: tuple[int, DeviceId] | None = None
         for cid in ids:
             name = Name(author, short_id(cid))
@@ -186,7 +186,7 @@ class Broadcast:
             state = State.ARRIVING
             if missing is not None and device in missing.beside:
                 state = State.ASKED
-                asked += 1
+                requested += 1
             else:
                 by_tree += 1
             entry = Entry(cid, state, now, hops=hops or None, known_by=neighbour.bit)
@@ -200,8 +200,8 @@ class Broadcast:
         effects: list[Effect] = []
         if by_tree:
             self._trees.brought(neighbour, author)
-        if by_tree or asked or late:
-            self._grafts.learn_patience(in_vain=late > by_tree + asked)
+        if by_tree or requested or late:
+            self._grafts.learn_patience(in_vain=late > by_tree + requested)
         if duplicates > by_tree and neighbour.speaks:
             effects += self._trees.prune(neighbour, author, now)
         elif nearest is not None:
@@ -209,7 +209,7 @@ class Broadcast:
         # A late record without hops reached the sender outside the tree too.
         if (by_tree or (late and hops)) and neighbour.is_eager(author):
             self._trees.health.brought(author, device)
-        return self._done(effects)
+        return self._finish_effects(effects)
 
     def heeds(self, device: DeviceId, author: AuthorId, now: int) -> bool:
         """Tell whether a neighbour's announcements of an author count."""
@@ -236,31 +236,35 @@ class Broadcast:
         if neighbour is None:
             return ()
         # An eager neighbour announces only records that it had to request, so the tree is late.
-        has_way = self._neighbours.has_way(author) and not neighbour.is_eager(author)
-        heeded = self.heeds(device, author, now)
+        has_tree_path = self._neighbours.has_way(author) and not neighbour.is_eager(author)
+        is_heeded = self.heeds(device, author, now)
         effects: list[Effect] = []
         excess = ignored = 0
-        longer: Entry | None = None
+        tree_entry: Entry | None = None
         for short in shorts:
             name = Name(author, short)
             entry = self._history.get(name, now)
             if entry is not None:
                 entry.known_by |= neighbour.bit
-                longer = entry if entry.by is not None else longer
-            elif not heeded:
+                tree_entry = entry if entry.by is not None else tree_entry
+            elif not is_heeded:
                 ignored += 1
             elif short not in held:
-                wait = self._grafts.wait() if has_way else 0
+                wait = self._grafts.wait() if has_tree_path else 0
                 due = now + wait
                 excess += not self._missing.announce(name, neighbour, hops, now, due)
-        if longer is not None and heeded and (parent := self._neighbours.get(longer.by)) is not None:
-            effects += self._trees.shorten(parent, author, longer.hops or 0, (hops, device))
+        if (
+            tree_entry is not None
+            and is_heeded
+            and (parent := self._neighbours.get(tree_entry.by)) is not None
+        ):
+            effects += self._trees.shorten(parent, author, tree_entry.hops or 0, (hops, device))
         if ignored:
             effects.append(Charge(device, "announced what nobody asks it for", ignored))
         if excess:
             effects += [Charge(device, "announced more than it gave", excess), CompareDue(device)]
         self._grafts.ask(now, effects)
-        return self._done(effects)
+        return self._finish_effects(effects)
 
     def graft_received(
         self, device: DeviceId, author: AuthorId, shorts: Sequence[ShortId], tree: Tree, now: int
@@ -269,7 +273,7 @@ class Broadcast:
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
-        joins = tree is not Tree.NOBODY and not neighbour.is_eager(author)
+        joins_tree = tree is not Tree.NOBODY and not neighbour.is_eager(author)
         neighbour.branch.set_eager(author, True, tree)
         parcels = Parcels()
         refused = 0
@@ -290,11 +294,11 @@ class Broadcast:
             entry.known_by |= neighbour.bit
             parcels.add(device, entry.fresh, entry.hops)
         effects: list[Effect] = list(parcels.pushes())
-        if joins:
+        if joins_tree:
             self._announcements.tell_missed(neighbour, now, effects)
         if refused:
             effects.append(Charge(device, "asked for what it was not told", refused))
-        return self._done(effects)
+        return self._finish_effects(effects)
 
     def prune_received(self, device: DeviceId, author: AuthorId, tree: Tree, now: int) -> Effects:
         """Make a link lazy, for one author or all."""
@@ -309,10 +313,10 @@ class Broadcast:
         self._announcements.tell(now, effects)
         self._grafts.ask(now, effects)
         self._grafts.look_at_doubts(now, effects)
-        self._wake = None
-        return self._done(effects)
+        self._scheduled_wake = None
+        return self._finish_effects(effects)
 
-    def _pass_on(
+    def _relay_record(
         self,
         name: Name,
         entry: Entry,
@@ -322,48 +326,48 @@ class Broadcast:
         now: int,
         effects: list[Effect],
     ) -> None:
-        takers = self._neighbours.takers(fresh, entry.known_by)
+        recipients = self._neighbours.takers(fresh, entry.known_by)
         eager: list[Neighbour] = []
         if entry.state is State.FETCHED:
             # Its hop count in the tree is unknown.
             entry.hops = None
-            if not takers:
+            if not recipients:
                 return
             parent = None if how is ArrivalMode.FETCHED else self._trees.health.parent(fresh.author)
             # Others probably have the record or will get it from the tree, so announce it. Push it only to
             # children in the tree, which missed it as long as this node.
             eager = [
                 n
-                for n in takers
+                for n in recipients
                 if not n.speaks or (parent not in (None, n.device) and n.is_eager(fresh.author))
             ]
         else:
-            eager = [n for n in takers if n.is_eager(fresh.author)]
+            eager = [n for n in recipients if n.is_eager(fresh.author)]
             if how is ArrivalMode.PUBLISHED and not any(n.speaks for n in eager):
-                eager += self._begin_tree(fresh.author, [n for n in takers if n.speaks])
+                eager += self._begin_tree(fresh.author, [n for n in recipients if n.speaks])
         for neighbour in eager:
             neighbour.branch.used(fresh.author)
             entry.known_by |= neighbour.bit
             parcels.add(neighbour.device, fresh, entry.hops)
-        rest = [n for n in takers if not entry.known_by & n.bit]
+        rest = [n for n in recipients if not entry.known_by & n.bit]
         for neighbour in self._announcements.chosen(rest, fresh.author, parcels, now):
             is_awaited = how is not ArrivalMode.FETCHED and (
                 neighbour.is_eager(fresh.author) or not self._trees.health.is_known(fresh.author)
             )
             self._announcements.put(neighbour, name, is_awaited, now, effects)
 
-    def _begin_tree(self, author: AuthorId, takers: list[Neighbour]) -> list[Neighbour]:
+    def _begin_tree(self, author: AuthorId, recipients: list[Neighbour]) -> list[Neighbour]:
         """Start a tree with a few random neighbours."""
         chosen: list[Neighbour] = []
-        rest = list(takers)
+        rest = list(recipients)
         while rest and len(chosen) < self._limits.eager_at_first:
             chosen.append(rest.pop(int(self._random() * len(rest))))
         self._trees.begin(author, chosen)
         return chosen
 
-    def _done(self, effects: list[Effect]) -> Effects:
+    def _finish_effects(self, effects: list[Effect]) -> Effects:
         wake = self.next_wake = self._next_due()
-        if wake is not None and wake != self._wake:
-            self._wake = wake
+        if wake is not None and wake != self._scheduled_wake:
+            self._scheduled_wake = wake
             effects.append(WakeAt(wake))
         return tuple(effects)

@@ -26,16 +26,16 @@ FORGIVEN_A_SECOND = 8
 
 
 @dataclass(slots=True)
-class _Account:
+class _ChargeAccount:
     """The charges of a connection."""
 
     amount: float = 0.0
-    at: int = 0
+    updated_at: int = 0
     reason: str = ""
 
     def charge(self, amount: int, reason: str, now: int) -> None:
-        forgiven = FORGIVEN_A_SECOND * max(0, now - self.at) / 1000
-        self.amount, self.at, self.reason = max(0.0, self.amount - forgiven) + amount, now, reason
+        forgiven = FORGIVEN_A_SECOND * max(0, now - self.updated_at) / 1000
+        self.amount, self.updated_at, self.reason = max(0.0, self.amount - forgiven) + amount, now, reason
 
 
 class TreeSpreading:
@@ -45,37 +45,37 @@ class TreeSpreading:
 
     def __init__(self, *, chance: Callable[[], float], limits: BroadcastLimits | None = None) -> None:
         self._limits = limits or BroadcastLimits()
-        self._machine = Broadcast(self, chance=chance, limits=self._limits)
+        self._broadcast = Broadcast(self, chance=chance, limits=self._limits)
         self._neighbours: Neighbours | None = None
         self._conns: dict[DeviceId, ConnectionId] = {}
         self._devices: dict[ConnectionId, DeviceId] = {}
-        self._accounts: dict[ConnectionId, _Account] = {}
+        self._accounts: dict[ConnectionId, _ChargeAccount] = {}
         self._arriving: OrderedDict[Cid, AuthorId] = OrderedDict()
         self._hops: dict[ConnectionId, dict[AuthorId, int]] = {}
         """Hop counts of the ids that are being looked up."""
 
     @property
     def counts(self) -> Counts:
-        return self._machine.counts
+        return self._broadcast.counts
 
     def attach(self, neighbours: Neighbours) -> None:
         self._neighbours = neighbours
 
     def takes(self, device: DeviceId, fresh: e.Fresh) -> bool:
         facts = RecordFacts(fresh.id, fresh.author, fresh.scope, fresh.time, fresh.standing, b"")
-        return self._asked.may_have(self._conns[device], facts)
+        return self._node.may_have(self._conns[device], facts)
 
     def brings(self, device: DeviceId, author: AuthorId) -> bool:
-        return self._asked.brings(self._conns[device], author)
+        return self._node.brings(self._conns[device], author)
 
     def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
-        before = self._conns.get(meeting.device)
-        if before is not None:
-            self._devices.pop(before, None)
+        previous_conn = self._conns.get(meeting.device)
+        if previous_conn is not None:
+            self._devices.pop(previous_conn, None)
         self._conns[meeting.device] = conn
         self._devices[conn] = meeting.device
-        self._accounts[conn] = _Account(at=now)
-        return self._spreads(self._machine.neighbour_up(meeting.device, now), now)
+        self._accounts[conn] = _ChargeAccount(updated_at=now)
+        return self._translate_effects(self._broadcast.neighbour_up(meeting.device, now), now)
 
     def left(self, conn: ConnectionId, now: int) -> Sequence[Spread]:
         self._accounts.pop(conn, None)
@@ -83,9 +83,9 @@ class TreeSpreading:
         device = self._devices.pop(conn, None)
         if device is None:
             return ()
-        effects = self._machine.neighbour_down(device, now)
+        effects = self._broadcast.neighbour_down(device, now)
         del self._conns[device]
-        return self._spreads(effects, now)
+        return self._translate_effects(effects, now)
 
     def pushed(
         self, conn: ConnectionId, author: AuthorId, blocks: Sequence[bytes], hops: int, now: int
@@ -98,17 +98,17 @@ class TreeSpreading:
             self._arriving[cid] = author
         while len(self._arriving) > self._limits.history:
             self._arriving.popitem(last=False)
-        return self._spreads(self._machine.push_received(device, author, ids, hops, now), now)
+        return self._translate_effects(self._broadcast.push_received(device, author, ids, hops, now), now)
 
     def fresh(
         self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
-        known = {record.id: record for record in records}
-        for cid in known:
+        records_by_id = {record.id: record for record in records}
+        for cid in records_by_id:
             self._arriving.pop(cid, None)
         fresh = [e.Fresh(r.id, r.author, len(r.block), r.time, r.standing, r.scope) for r in records]
         device = None if source is None else self._devices.get(source)
-        return self._spreads(self._machine.stored(fresh, device, how, now), now, known)
+        return self._translate_effects(self._broadcast.stored(fresh, device, how, now), now, records_by_id)
 
     def settled(self, ids: Collection[Cid], source: ConnectionId, now: int) -> Sequence[Spread]:
         by_author: dict[AuthorId, list[Cid]] = {}
@@ -118,9 +118,9 @@ class TreeSpreading:
                 by_author.setdefault(author, []).append(cid)
         device = self._devices.get(source)
         effects: list[e.Effect] = []
-        for author, found in by_author.items():
-            effects += self._machine.settled(author, found, device, now)
-        return self._spreads(effects, now)
+        for author, author_ids in by_author.items():
+            effects += self._broadcast.settled(author, author_ids, device, now)
+        return self._translate_effects(effects, now)
 
     def received(self, conn: ConnectionId, message: m.Message, now: int) -> Sequence[Spread]:
         """Handle a message. Raises ChannelError if the peer caused too much useless work."""
@@ -133,22 +133,24 @@ class TreeSpreading:
             raise ChannelError(CloseCode.OVER_BUDGET, account.reason)
         match message:
             case m.Announce(lists=lists):
-                found: list[Spread] = []
-                for part in lists:
-                    author = self._asked.author_of(conn, part.author)
+                spreads: list[Spread] = []
+                for group in lists:
+                    author = self._node.author_of(conn, group.author)
                     if author is not None:
-                        found += self._announced(conn, device, author, part, now)
-                return found
-            case m.Graft(author=hashed, shorts=shorts, tree=tree):
-                author = self._asked.author_of(conn, hashed)
+                        spreads += self._on_announced(conn, device, author, group, now)
+                return spreads
+            case m.Graft(author=author_hash, shorts=shorts, tree=tree):
+                author = self._node.author_of(conn, author_hash)
                 if author is None:
                     return ()
-                return self._spreads(self._machine.graft_received(device, author, shorts, tree, now), now)
-            case m.Prune(author=hashed, tree=tree):
-                author = self._asked.author_of(conn, hashed)
+                return self._translate_effects(
+                    self._broadcast.graft_received(device, author, shorts, tree, now), now
+                )
+            case m.Prune(author=author_hash, tree=tree):
+                author = self._node.author_of(conn, author_hash)
                 if author is None:
                     return ()
-                return self._spreads(self._machine.prune_received(device, author, tree, now), now)
+                return self._translate_effects(self._broadcast.prune_received(device, author, tree, now), now)
             case _:
                 return ()
 
@@ -165,42 +167,46 @@ class TreeSpreading:
             return ()
         hops = self._hops.get(conn, {}).pop(author, 0)
         # Records being fetched need no graft. A comparison catches failures.
-        here = {short for short in asked if short in held or self._asked.is_coming(author, short, now)}
-        return self._spreads(self._machine.announce_received(device, author, asked, hops, now, here), now)
+        available = {short for short in asked if short in held or self._node.is_coming(author, short, now)}
+        return self._translate_effects(
+            self._broadcast.announce_received(device, author, asked, hops, now, available), now
+        )
 
     def timer(self, now: int) -> Sequence[Spread]:
-        return self._spreads(self._machine.timer(now), now)
+        return self._translate_effects(self._broadcast.timer(now), now)
 
     def deadline(self) -> int | None:
-        return self._machine.next_wake
+        return self._broadcast.next_wake
 
     @property
-    def _asked(self) -> Neighbours:
+    def _node(self) -> Neighbours:
         if self._neighbours is None:
             raise ValueError("not attached to a node")
         return self._neighbours
 
-    def _announced(
+    def _on_announced(
         self,
         conn: ConnectionId,
         device: DeviceId,
         author: AuthorId,
-        told: m.Announced,
+        announced: m.Announced,
         now: int,
     ) -> Iterable[Spread]:
         unknown: tuple[ShortId, ...] = ()
-        if self._machine.heeds(device, author, now):
-            unknown = self._machine.unknown(author, told.shorts, now)
+        if self._broadcast.heeds(device, author, now):
+            unknown = self._broadcast.unknown(author, announced.shorts, now)
         if unknown:
-            self._hops.setdefault(conn, {})[author] = told.hops
+            self._hops.setdefault(conn, {})[author] = announced.hops
             yield LookUp(conn, author, unknown)
         # Unknown ids wait for the lookup. The rest are known or ignored.
         waiting = set(unknown)
-        rest = [short for short in told.shorts if short not in waiting]
-        yield from self._spreads(self._machine.announce_received(device, author, rest, told.hops, now), now)
+        rest = [short for short in announced.shorts if short not in waiting]
+        yield from self._translate_effects(
+            self._broadcast.announce_received(device, author, rest, announced.hops, now), now
+        )
 
-    def _spreads(
-        self, effects: Iterable[e.Effect], now: int, known: Mapping[Cid, RecordFacts] | None = None
+    def _translate_effects(
+        self, effects: Iterable[e.Effect], now: int, records_by_id: Mapping[Cid, RecordFacts] | None = None
     ) -> list[Spread]:
         spreads: list[Spread] = []
         for effect in effects:
@@ -208,27 +214,29 @@ class TreeSpreading:
                 continue
             conn = self._conns.get(effect.device)
             if conn is not None:
-                spreads += self._spread(conn, effect, now, known or {})
+                spreads += self._translate_effect(conn, effect, now, records_by_id or {})
         return spreads
 
-    def _spread(
-        self, conn: ConnectionId, effect: e.Effect, now: int, known: Mapping[Cid, RecordFacts]
+    def _translate_effect(
+        self, conn: ConnectionId, effect: e.Effect, now: int, records_by_id: Mapping[Cid, RecordFacts]
     ) -> Iterable[Spread]:
-        name = self._asked.hash_of
+        hash_of = self._node.hash_of
         match effect:
             case e.SendPush(author=author, ids=ids, hops=hops):
-                if all(cid in known for cid in ids):
-                    yield Eager(conn, tuple(known[cid] for cid in ids), hops)
+                if all(cid in records_by_id for cid in ids):
+                    yield Eager(conn, tuple(records_by_id[cid] for cid in ids), hops)
                 else:
                     yield Give(conn, author, tuple(map(short_id, ids)), hops)
             case e.SendAnnounce(lists=lists):
-                told = (m.Announced(name(conn, part.author), part.shorts, part.hops) for part in lists)
-                yield Say(conn, m.Announce(tuple(told)))
+                announced = (
+                    m.Announced(hash_of(conn, group.author), group.shorts, group.hops) for group in lists
+                )
+                yield Say(conn, m.Announce(tuple(announced)))
             case e.SendGraft(author=author, shorts=shorts, tree=tree):
-                self._asked.asked(author, shorts, now)
-                yield Say(conn, m.Graft(name(conn, author), shorts, tree))
+                self._node.asked(author, shorts, now)
+                yield Say(conn, m.Graft(hash_of(conn, author), shorts, tree))
             case e.SendPrune(author=author, tree=tree):
-                yield Say(conn, m.Prune(name(conn, author), tree))
+                yield Say(conn, m.Prune(hash_of(conn, author), tree))
             case e.CompareDue():
                 yield CompareDue(conn)
             case e.Charge(amount=amount, reason=reason):

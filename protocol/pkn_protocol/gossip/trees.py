@@ -21,11 +21,11 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 LATE_MS = 2000
 """Time for the tree to deliver a late record. A packet lost twice takes 0.9 s (RFC 6298 with Linux's minimum
 timeout)."""
-_BROKEN = 2.0
+_MISSES_UNTIL_BROKEN = 2.0
 """Missed records before the tree changes. One may have been late for all nearby nodes."""
-_FORGIVEN = 1 / 3
+_DELIVERY_CREDIT = 1 / 3
 """Credit for each delivered record, so that a tree that misses a third is broken."""
-_AT_FIRST = 1.0
+_INITIAL_MISSES = 1.0
 """An unproven tree starts with one miss."""
 _MAX_DOUBTS = 1024
 _MAX_PARENTS = 1024
@@ -45,16 +45,16 @@ class TreeHealth:
     def __init__(self) -> None:
         self._parents: OrderedDict[AuthorId, DeviceId] = OrderedDict()
         self._doubts: deque[Doubt] = deque()
-        self._is_cut = False
-        self._missed = _AT_FIRST
+        self._has_lost_link = False
+        self._miss_score = _INITIAL_MISSES
 
     def lost_link(self) -> None:
         """Note the loss of a link in the shared tree."""
-        self._is_cut = True
+        self._has_lost_link = True
 
     def brought(self, author: AuthorId, by: DeviceId) -> None:
         """Note a delivery by the tree, even a late one."""
-        self._missed = max(0.0, self._missed - _FORGIVEN)
+        self._miss_score = max(0.0, self._miss_score - _DELIVERY_CREDIT)
         self._parents[author] = by
         self._parents.move_to_end(author)
         if len(self._parents) > _MAX_PARENTS:
@@ -70,8 +70,8 @@ class TreeHealth:
 
     def overdue(self, author: AuthorId, is_wide: bool) -> Tree:
         """Return the tree to graft for an overdue record. `is_wide`: all tree neighbours want its author."""
-        if self._is_cut:
-            self._is_cut = False
+        if self._has_lost_link:
+            self._has_lost_link = False
             return Tree.EVERYBODY
         if not is_wide and author not in self._parents:
             # The neighbours that want this author may all be downstream, leaving no path.
@@ -85,10 +85,10 @@ class TreeHealth:
 
     def is_broken(self) -> bool:
         """Count a missed record, and tell whether the tree must change."""
-        self._missed += 1
-        if self._missed < _BROKEN:
+        self._miss_score += 1
+        if self._miss_score < _MISSES_UNTIL_BROKEN:
             return False
-        self._missed = 0.0
+        self._miss_score = 0.0
         return True
 
     def doubts_due(self, now: int) -> Iterator[Doubt]:
@@ -99,10 +99,10 @@ class TreeHealth:
         return self._doubts[0].due if self._doubts else None
 
 
-_PRUNE_AGAIN = 1000
+_PRUNE_INTERVAL_MS = 1000
 """Milliseconds in which pushes that were already in flight cause no second prune."""
 _MAX_PRUNED = 64
-_SLACK = 2
+_SLACK_HOPS = 2
 """Extra hops tolerated in the shared tree."""
 
 
@@ -124,7 +124,7 @@ class Trees:
     def brought(self, neighbour: Neighbour, author: AuthorId) -> None:
         """Make a link eager after an unrequested push of a new record."""
         if not neighbour.is_eager(author):
-            neighbour.branch.set_eager(author, True, self._tree_of_new_way(neighbour, author))
+            neighbour.branch.set_eager(author, True, self._tree_for_new_path(neighbour, author))
         neighbour.branch.used(author)
 
     def asked(self, neighbour: Neighbour, author: AuthorId) -> Tree:
@@ -134,7 +134,7 @@ class Trees:
         if self._neighbours.has_way(author):
             tree = self.health.overdue(author, self._neighbours.is_wide(author))
         else:
-            tree = self._tree_of_new_way(neighbour, author)
+            tree = self._tree_for_new_path(neighbour, author)
         neighbour.branch.set_eager(author, True, tree)
         return tree
 
@@ -158,8 +158,8 @@ class Trees:
 
     def prune(self, neighbour: Neighbour, author: AuthorId, now: int) -> list[Effect]:
         """Make a link lazy after a duplicate."""
-        told = neighbour.pruned.get(author)
-        if told is not None and now - told < _PRUNE_AGAIN and not neighbour.is_eager(author):
+        pruned_at = neighbour.pruned.get(author)
+        if pruned_at is not None and now - pruned_at < _PRUNE_INTERVAL_MS and not neighbour.is_eager(author):
             return []
         tree = neighbour.branch.leaves(author)
         if neighbour.branch.shared and self._neighbours.is_wide(author):
@@ -179,18 +179,18 @@ class Trees:
 
         It is closer to the publisher, so it cannot be downstream.
         """
-        shorter, device = nearest
-        other = self._neighbours.get(device)
+        shorter_hops, device = nearest
+        new_parent = self._neighbours.get(device)
         if (
-            other is None
-            or not 0 < shorter <= hops - self._limits.shorter_by
+            new_parent is None
+            or not 0 < shorter_hops <= hops - self._limits.shorter_by
             or not parent.speaks
             or not parent.is_eager(author)
-            or other.is_eager(author)
+            or new_parent.is_eager(author)
             or not self._interests.brings(device, author)
         ):
             return []
-        if parent.branch.shared and not other.branch.shared and hops > 2 * (shorter + _SLACK):
+        if parent.branch.shared and not new_parent.branch.shared and hops > 2 * (shorter_hops + _SLACK_HOPS):
             # Paths in a good shared tree are up to twice the shortest.
             tree = Tree.EVERYBODY
         elif self.health.is_known(author):
@@ -199,10 +199,10 @@ class Trees:
             # One record does not justify a change.
             return []
         parent.branch.set_eager(author, False, tree)
-        other.branch.set_eager(author, True, tree)
+        new_parent.branch.set_eager(author, True, tree)
         return [SendPrune(parent.device, author, tree), SendGraft(device, author, (), tree)]
 
-    def _tree_of_new_way(self, neighbour: Neighbour, author: AuthorId) -> Tree:
+    def _tree_for_new_path(self, neighbour: Neighbour, author: AuthorId) -> Tree:
         """Return the tree that a new path joins.
 
         That is the shared one, unless its neighbours do not deliver this author.
@@ -210,5 +210,7 @@ class Trees:
         others = [n for n in self._neighbours if n is not neighbour and n.branch.shared]
         if not others or neighbour.branch.shared:
             return Tree.EVERYBODY
-        reached = any(n.branch.is_eager(author) and self._interests.brings(n.device, author) for n in others)
-        return Tree.EVERYBODY if reached else Tree.AUTHOR
+        is_delivered = any(
+            n.branch.is_eager(author) and self._interests.brings(n.device, author) for n in others
+        )
+        return Tree.EVERYBODY if is_delivered else Tree.AUTHOR

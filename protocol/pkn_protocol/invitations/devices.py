@@ -63,10 +63,14 @@ def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Reco
     """Read and verify the `data` of `joined`. Raises BadEncoding, BadField, RecordError."""
     fields = Fields(decode(data, most_bytes=_MAX_RECORDS * limits.RECORD_BYTES))
     blocks = checked_list(fields.take("records"), "records", 1, _MAX_RECORDS)
-    records = [decode_record(checked_bytes(one, "records", 1, limits.RECORD_BYTES)) for one in blocks]
+    records = [decode_record(checked_bytes(block, "records", 1, limits.RECORD_BYTES)) for block in blocks]
     for record in records:
         verify_record(record)
-    first = records[0].body
-    if not isinstance(first, Device) or first.device != device or any(r.author != author for r in records):
+    first_body = records[0].body
+    if (
+        not isinstance(first_body, Device)
+        or first_body.device != device
+        or any(r.author != author for r in records)
+    ):
         raise BadField("records: they must admit this device to the inviter")
     return records

@@ -26,14 +26,14 @@ REMEMBERED_MS = 30 * 24 * 60 * MINUTE_MS
 _HASH_BYTES = 16
 _EXPIRY_BYTES = 4
 _PORT_BYTES = 2
-_CHECK_BYTES = 2
-_HEAD_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
-MIN_BYTES = _HEAD_BYTES + _CHECK_BYTES
+_CHECKSUM_BYTES = 2
+_HEADER_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
+MIN_BYTES = _HEADER_BYTES + _CHECKSUM_BYTES
 PIN_BYTES = 12
-_IP, _NAME, _INTRODUCER, _PIN = 0, 1, 2, 3
+_IP_ENTRY, _HOST_NAME_ENTRY, _INTRODUCER_ENTRY, _PIN_ENTRY = 0, 1, 2, 3
 """Types of entries. Only the first pin of a link counts. An empty second one says that there is a mailbox."""
 _MAX_ENTRY_BYTES = 63
-_IP_BYTES = (4, 16)
+_IP_LENGTHS = (4, 16)
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
 
 
@@ -103,8 +103,8 @@ def fitting_introducers(
     introducers: Iterable[Address], beside: Iterable[Address], pin: bytes = b"", *, mailbox: bool = False
 ) -> tuple[Address, ...]:
     """Choose the introducers that an invitation has room for beside some addresses."""
-    taken = len(_entries(beside, (), pin, mailbox))
-    return _fitting(introducers, _introducer_entry, taken)[:MAX_INTRODUCERS]
+    used_bytes = len(_encode_entries(beside, (), pin, mailbox))
+    return _choose_fitting(introducers, _encode_introducer, used_bytes)[:MAX_INTRODUCERS]
 
 
 def fitting_addresses(
@@ -115,25 +115,29 @@ def fitting_addresses(
     mailbox: bool = False,
 ) -> tuple[Address, ...]:
     """Choose the addresses that an invitation has room for, the first ones first."""
-    return _fitting(addresses, _address_entry, len(_entries((), introducers, pin, mailbox)))[:MAX_ADDRESSES]
+    return _choose_fitting(addresses, _encode_address, len(_encode_entries((), introducers, pin, mailbox)))[
+        :MAX_ADDRESSES
+    ]
 
 
-def _fitting(
-    addresses: Iterable[Address], write: Callable[[Address], bytes | None], taken: int
+def _choose_fitting(
+    addresses: Iterable[Address], encode_entry: Callable[[Address], bytes | None], used_bytes: int
 ) -> tuple[Address, ...]:
     chosen: list[Address] = []
-    room = MAX_BYTES - MIN_BYTES - taken
+    free_bytes = MAX_BYTES - MIN_BYTES - used_bytes
     for address in addresses:
-        entry = write(address)
-        if entry is not None and len(entry) <= room and address not in chosen:
+        entry = encode_entry(address)
+        if entry is not None and len(entry) <= free_bytes and address not in chosen:
             chosen.append(address)
-            room -= len(entry)
+            free_bytes -= len(entry)
     return tuple(chosen)
 
 
 def encode_invitation(invitation: Invitation) -> bytes:
     """Write an invitation whose addresses are known to fit."""
-    entries = _entries(invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox)
+    entries = _encode_entries(
+        invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox
+    )
     length = MIN_BYTES + len(entries)
     if length > MAX_BYTES:
         raise ValueError("too many addresses")
@@ -156,17 +160,19 @@ def decode_invitation(data: bytes) -> Invitation:
     Raises:
         BadInvitation: with the flaw.
     """
-    body, check = data[:-_CHECK_BYTES], data[-_CHECK_BYTES:]
-    if _checksum(body) != check:
+    body, checksum = data[:-_CHECKSUM_BYTES], data[-_CHECKSUM_BYTES:]
+    if _checksum(body) != checksum:
         raise BadInvitation(Flaw.TYPO)
     version, kind = data[0] >> 4, data[0] & 15
     if version != VERSION or kind not in tuple(Kind):
         raise BadInvitation(Flaw.TOO_NEW)
     secret_at = 2 + _HASH_BYTES
     expiry_at = secret_at + SECRET_BYTES
-    entries = list(_read_entries(body[_HEAD_BYTES:]))
-    inner = [entry for kind, content in entries if kind == _INTRODUCER for entry in _read_entries(content)]
-    pins = [content for entry, content in entries if entry == _PIN and kind == Kind.CIRCLE]
+    entries = list(_decode_entries(body[_HEADER_BYTES:]))
+    introducer_entries = [
+        entry for kind, content in entries if kind == _INTRODUCER_ENTRY for entry in _decode_entries(content)
+    ]
+    pins = [content for entry, content in entries if entry == _PIN_ENTRY and kind == Kind.CIRCLE]
     pin = pins[0] if pins else b""
     if kind == Kind.CIRCLE and len(pin) != PIN_BYTES:
         raise BadInvitation(Flaw.TOO_NEW)
@@ -174,72 +180,86 @@ def decode_invitation(data: bytes) -> Invitation:
         Kind(kind),
         data[2:secret_at],
         data[secret_at:expiry_at],
-        int.from_bytes(data[expiry_at:_HEAD_BYTES], "big") * MINUTE_MS,
-        tuple(_addresses(entries))[:MAX_ADDRESSES],
-        tuple(_addresses(inner))[:MAX_INTRODUCERS],
+        int.from_bytes(data[expiry_at:_HEADER_BYTES], "big") * MINUTE_MS,
+        tuple(_decode_addresses(entries))[:MAX_ADDRESSES],
+        tuple(_decode_addresses(introducer_entries))[:MAX_INTRODUCERS],
         pin,
         pins[1:2] == [b""],
     )
 
 
 def _checksum(body: bytes) -> bytes:
-    return sha256(body).digest()[:_CHECK_BYTES]
+    return sha256(body).digest()[:_CHECKSUM_BYTES]
 
 
-def _entries(
+def _encode_entries(
     addresses: Iterable[Address], introducers: Iterable[Address], pin: bytes, mailbox: bool
 ) -> bytes:
-    first = _entry(_PIN, pin) if pin else None
-    second = _entry(_PIN, b"") if mailbox else None
+    pin_entry = _encode_entry(_PIN_ENTRY, pin) if pin else None
+    mailbox_entry = _encode_entry(_PIN_ENTRY, b"") if mailbox else None
     return b"".join(
-        filter(None, (first, second, *map(_address_entry, addresses), *map(_introducer_entry, introducers)))
+        filter(
+            None,
+            (
+                pin_entry,
+                mailbox_entry,
+                *map(_encode_address, addresses),
+                *map(_encode_introducer, introducers),
+            ),
+        )
     )
 
 
-def _introducer_entry(address: Address) -> bytes | None:
-    inner = _address_entry(address)
-    return None if inner is None else _entry(_INTRODUCER, inner)
+def _encode_introducer(address: Address) -> bytes | None:
+    address_entry = _encode_address(address)
+    return None if address_entry is None else _encode_entry(_INTRODUCER_ENTRY, address_entry)
 
 
-def _address_entry(address: Address) -> bytes | None:
+def _encode_address(address: Address) -> bytes | None:
     """Write an address with its type and length; None if the format has no room for it."""
     port = address.port.to_bytes(_PORT_BYTES, "big")
     try:
         packed = ipaddress.ip_address(address.host).packed
-        kind, content = _IP, packed + (b"" if address.port == DEFAULT_PORT else port)
+        kind, content = _IP_ENTRY, packed + (b"" if address.port == DEFAULT_PORT else port)
     except ValueError:
-        kind, content = _NAME, port + address.host.lower().encode("ascii", "ignore")
+        kind, content = _HOST_NAME_ENTRY, port + address.host.lower().encode("ascii", "ignore")
         if not _HOST_NAME.fullmatch(address.host.lower()):
             return None
-    return _entry(kind, content)
+    return _encode_entry(kind, content)
 
 
-def _entry(kind: int, content: bytes) -> bytes | None:
+def _encode_entry(kind: int, content: bytes) -> bytes | None:
     return None if len(content) > _MAX_ENTRY_BYTES else bytes((kind << 6 | len(content),)) + content
 
 
-def _read_entries(entries: bytes) -> Iterator[tuple[int, bytes]]:
-    at = 0
-    while at < len(entries):
-        kind, length = entries[at] >> 6, entries[at] & _MAX_ENTRY_BYTES
-        content = entries[at + 1 : at + 1 + length]
-        at += 1 + length
+def _decode_entries(entries: bytes) -> Iterator[tuple[int, bytes]]:
+    offset = 0
+    while offset < len(entries):
+        kind, length = entries[offset] >> 6, entries[offset] & _MAX_ENTRY_BYTES
+        content = entries[offset + 1 : offset + 1 + length]
+        offset += 1 + length
         if len(content) != length:
             raise BadInvitation(Flaw.TYPO)
         yield kind, content
 
 
-def _addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]:
+def _decode_addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]:
     for kind, content in entries:
-        address = _ip_address(content) if kind == _IP else _named_address(content) if kind == _NAME else None
+        address = (
+            _decode_ip_address(content)
+            if kind == _IP_ENTRY
+            else _decode_named_address(content)
+            if kind == _HOST_NAME_ENTRY
+            else None
+        )
         if address is not None:
             yield address
 
 
-def _ip_address(content: bytes) -> Address | None:
-    if len(content) in _IP_BYTES:
+def _decode_ip_address(content: bytes) -> Address | None:
+    if len(content) in _IP_LENGTHS:
         packed, port = content, DEFAULT_PORT
-    elif len(content) - _PORT_BYTES in _IP_BYTES:
+    elif len(content) - _PORT_BYTES in _IP_LENGTHS:
         packed, port = content[:-_PORT_BYTES], int.from_bytes(content[-_PORT_BYTES:], "big")
     else:
         return None
@@ -249,7 +269,7 @@ def _ip_address(content: bytes) -> Address | None:
     return Address(str(address), port)
 
 
-def _named_address(content: bytes) -> Address | None:
+def _decode_named_address(content: bytes) -> Address | None:
     port = int.from_bytes(content[:_PORT_BYTES], "big")
     name = content[_PORT_BYTES:].decode("ascii", "replace")
     return Address(name, port) if port and _HOST_NAME.fullmatch(name) else None

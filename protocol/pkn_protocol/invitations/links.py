@@ -14,9 +14,9 @@ from pkn_protocol.records.fields import BadField, Fields, checked_integer, check
 from pkn_protocol.records.limits import AUDIENCE_BYTES
 from pkn_protocol.records.signing import SEED_BYTES, Ed25519Key, verify
 
-_CONTEXT = b"pkn link proof 1"
+_SIGNING_CONTEXT = b"pkn link proof 1"
 _MAX_WELCOME_RECORDS = 1024
-_HOST_BYTES = 64
+_MAX_HOST_BYTES = 64
 
 
 def link_key(secret: bytes) -> Ed25519Key:
@@ -33,12 +33,12 @@ def pin_of(secret: bytes, circle: str) -> bytes:
 def link_proof(secret: bytes, transcript: bytes) -> tuple[bytes, bytes]:
     """Return the link's public key, and its signature for the connection with this transcript."""
     key = link_key(secret)
-    return key.public, key.sign(_CONTEXT + transcript)
+    return key.public, key.sign(_SIGNING_CONTEXT + transcript)
 
 
 def proves_link(public: bytes, transcript: bytes, signature: bytes) -> bool:
     """Check a guest's signature."""
-    return verify(public, _CONTEXT + transcript, signature)
+    return verify(public, _SIGNING_CONTEXT + transcript, signature)
 
 
 def write_welcome(circle: str, blocks: Sequence[bytes]) -> bytes:
@@ -48,30 +48,30 @@ def write_welcome(circle: str, blocks: Sequence[bytes]) -> bytes:
 
 def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
     """Read what `write_welcome` wrote. Raises BadEncoding, or BadField, also for another circle."""
-    circle, fields = _about(data, link)
-    listed = checked_list(fields.take("records"), "records", 0, _MAX_WELCOME_RECORDS)
-    blocks = [one for one in listed if isinstance(one, bytes)]
-    if len(blocks) != len(listed):
+    circle, fields = _read_circle_fields(data, link)
+    values = checked_list(fields.take("records"), "records", 0, _MAX_WELCOME_RECORDS)
+    blocks = [block for block in values if isinstance(block, bytes)]
+    if len(blocks) != len(values):
         raise BadField("records: not all are bytes")
     return circle, blocks
 
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
     """Write the `data` for a guest who is not admitted. It shows that the host knows the link's circle."""
-    fitting = [admin for admin in admins if len(admin.host.encode()) <= _HOST_BYTES][:MAX_ADDRESSES]
+    fitting = [admin for admin in admins if len(admin.host.encode()) <= _MAX_HOST_BYTES][:MAX_ADDRESSES]
     return encode({"circle": circle, "admins": [[admin.host, admin.port] for admin in fitting]})
 
 
 def read_referral(data: bytes, link: Invitation) -> list[Address]:
     """Read the addresses of admins. Raises BadEncoding, or BadField, also for another circle."""
-    listed = checked_list(_about(data, link)[1].take("admins"), "admins", 0, MAX_ADDRESSES)
+    admins = checked_list(_read_circle_fields(data, link)[1].take("admins"), "admins", 0, MAX_ADDRESSES)
     return [
-        Address(checked_text(host, "admins", _HOST_BYTES, 1), checked_integer(port, "admins", 1, 65_535))
-        for host, port in (checked_list(one, "admins", 2, 2) for one in listed)
+        Address(checked_text(host, "admins", _MAX_HOST_BYTES, 1), checked_integer(port, "admins", 1, 65_535))
+        for host, port in (checked_list(pair, "admins", 2, 2) for pair in admins)
     ]
 
 
-def _about(data: bytes, link: Invitation) -> tuple[str, Fields]:
+def _read_circle_fields(data: bytes, link: Invitation) -> tuple[str, Fields]:
     fields = Fields(decode(data, most_bytes=len(data)))
     circle = fields.text("circle", AUDIENCE_BYTES)
     if pin_of(link.secret, circle) != link.pin:

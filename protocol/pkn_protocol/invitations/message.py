@@ -9,14 +9,14 @@ from pkn_protocol.control.invitations import Invitation
 from pkn_protocol.control.mailboxes import GUEST_WAITS
 from pkn_protocol.values import value_class
 
-SUFFIX = ".pkninvite"
+INVITATION_FILE_SUFFIX = ".pkninvite"
 MAX_FILE_BYTES = 64 * 1024
 """The part of a file that is read: a long mail."""
-TEAM, INVITER = "Team", "Invited by"
-_NAME_BYTES = 64
+TEAM_LABEL, INVITER_LABEL = "Team", "Invited by"
+_MAX_NAME_BYTES = 64
 """Windows passes on about 2,000 characters of a `mailto:` address, and the invitation comes last."""
 
-_STEPS = """\
+_JOINING_STEPS = """\
 1. Install pkn, if you do not have it yet.
 On Windows, ask me for its setup file, and double-click that.
 On a Mac or Linux, ask me for its folder, and follow the README there.
@@ -26,19 +26,19 @@ Otherwise open pkn, choose "Join a team", and paste this whole message.
 If you use pkn already, you find that under Teams.
 
 3. Press Join."""
-_WITH_MAILBOX = f"pkn asks for the team's shared folder. I will tell you where it is.\n{GUEST_WAITS}"
+_MAILBOX_HINT = f"pkn asks for the team's shared folder. I will tell you where it is.\n{GUEST_WAITS}"
 
 
 @value_class
-class Message:
+class InvitationMessage:
     subject: str
     text: str
     file_name: str
 
 
-def write_message(invitation: Invitation, *, inviter: str, until: str) -> Message:
+def write_message(invitation: Invitation, *, inviter: str, until: str) -> InvitationMessage:
     """Word an invitation of a person or into a team. It is short enough for a `mailto:` address."""
-    inviter = inviter.encode()[:_NAME_BYTES].decode(errors="ignore")
+    inviter = inviter.encode()[:_MAX_NAME_BYTES].decode(errors="ignore")
     # One of two teams with the same name is called OWNER/NAME, with the inviter's private name for the owner.
     if team := (invitation.circle or "").rpartition("/")[2]:
         role = "read and comment on" if invitation.reader else "read and write"
@@ -47,27 +47,27 @@ def write_message(invitation: Invitation, *, inviter: str, until: str) -> Messag
     else:
         purpose = "Let us be friends in pkn. We then read each other's notes for friends."
         warning = "It works once, so do not pass it on."
-    fields = {TEAM: team, INVITER: inviter, "Valid until": until}
+    fields = {TEAM_LABEL: team, INVITER_LABEL: inviter, "Valid until": until}
     paragraphs = (
         purpose,
         "\n".join(f"{label}: {value}" for label, value in fields.items() if value),
-        _STEPS,
-        _WITH_MAILBOX if invitation.mailbox else "My computer has to be on, best in the same network.",
+        _JOINING_STEPS,
+        _MAILBOX_HINT if invitation.mailbox else "My computer has to be on, best in the same network.",
         f"This is your invitation.\n{warning}",
         invitation.invitation,
     )
     title = f"Join {team or inviter or 'me'}"
     name = " ".join(re.sub(r'[\x00-\x1f<>:"/\\|?*]', " ", title).split())
-    return Message(f"{title} in pkn", "\n\n".join(paragraphs) + "\n", name + SUFFIX)
+    return InvitationMessage(f"{title} in pkn", "\n\n".join(paragraphs) + "\n", name + INVITATION_FILE_SUFFIX)
 
 
-def read_claim(text: str, label: str) -> str:
+def read_message_field(text: str, label: str) -> str:
     """Read a field of a message, or nothing. It is for display only, since anybody can write it."""
-    found = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,{_NAME_BYTES}}})\r?$", text, re.MULTILINE)
-    return found[1].strip() if found and found[1].isprintable() else ""
+    match = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,{_MAX_NAME_BYTES}}})\r?$", text, re.MULTILINE)
+    return match[1].strip() if match and match[1].isprintable() else ""
 
 
 def decode_file(data: bytes) -> str:
     """Decode an invitation file. The invitation is ASCII, so it survives a wrong encoding."""
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_wide else "utf-8-sig", "replace").replace("\0", "")
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return data.decode("utf-16" if is_utf16 else "utf-8-sig", "replace").replace("\0", "")

@@ -24,8 +24,8 @@ MAX_READ = 64 * 1024
 """Characters of a text that are searched for an invitation: a long message."""
 _DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's base 32: no I, L, O or U, and only characters that a QR code stores in 5.5 bits."""
-_VALUES = {digit: value for value, digit in enumerate(_DIGITS)} | {"O": 0, "I": 1, "L": 1}
-_BITS = 5
+_DIGIT_VALUES = {digit: value for value, digit in enumerate(_DIGITS)} | {"O": 0, "I": 1, "L": 1}
+_BITS_PER_DIGIT = 5
 _LENGTH_DIGITS = 4
 """Digits that hold the first two bytes; the second one is the length."""
 
@@ -37,12 +37,14 @@ def write_invitation(invitation: Invitation) -> str:
 
 def write_data(data: bytes) -> str:
     """Write the bytes of an invitation with the prefix."""
-    digits = _digits_of(len(data))
-    number = int.from_bytes(data, "big") << (digits * _BITS - len(data) * 8)
-    return PREFIX + "".join(_DIGITS[number >> _BITS * place & 31] for place in reversed(range(digits)))
+    digits = _digit_count(len(data))
+    number = int.from_bytes(data, "big") << (digits * _BITS_PER_DIGIT - len(data) * 8)
+    return PREFIX + "".join(
+        _DIGITS[number >> _BITS_PER_DIGIT * place & 31] for place in reversed(range(digits))
+    )
 
 
-def is_personal(text: str) -> bool:
+def is_friend_invitation(text: str) -> bool:
     """Tell whether a text has an invitation that makes two people trust each other."""
     try:
         return read_invitation(text).kind is Kind.PERSON
@@ -56,47 +58,47 @@ def read_invitation(text: str) -> Invitation:
     Raises:
         BadInvitation: there is none, or it is damaged, or of a later version.
     """
-    letters = "".join(char for char in text[:MAX_READ] if char.isascii() and char.isalnum()).upper()
+    characters = "".join(char for char in text[:MAX_READ] if char.isascii() and char.isalnum()).upper()
     flaws: list[Flaw] = []
-    at = letters.find(PREFIX)
-    while at >= 0:
+    offset = characters.find(PREFIX)
+    while offset >= 0:
         try:
-            return _read_digits(letters[at + len(PREFIX) :][: _digits_of(MAX_BYTES)])
+            return _decode_digits(characters[offset + len(PREFIX) :][: _digit_count(MAX_BYTES)])
         except BadInvitation as error:
             flaws.append(error.flaw)
-        at = letters.find(PREFIX, at + 1)
+        offset = characters.find(PREFIX, offset + 1)
     # The word "pkn" may stand in the sentence around a damaged invitation.
     order = (Flaw.TOO_NEW, Flaw.INCOMPLETE, Flaw.TYPO)
     raise BadInvitation(next((flaw for flaw in order if flaw in flaws), Flaw.NO_INVITATION))
 
 
-def _digits_of(length: int) -> int:
-    return -(-length * 8 // _BITS)
+def _digit_count(length: int) -> int:
+    return -(-length * 8 // _BITS_PER_DIGIT)
 
 
-def _read_digits(digits: str) -> Invitation:
-    if len(digits) < _digits_of(MIN_BYTES) // 2:
+def _decode_digits(digits: str) -> Invitation:
+    if len(digits) < _digit_count(MIN_BYTES) // 2:
         raise BadInvitation(Flaw.NO_INVITATION)
-    start = _number(digits[:_LENGTH_DIGITS]) >> (_LENGTH_DIGITS * _BITS - 16)
-    version, length = start >> 12, start & 255
-    count = _digits_of(length)
+    first_bytes = _parse_base32(digits[:_LENGTH_DIGITS]) >> (_LENGTH_DIGITS * _BITS_PER_DIGIT - 16)
+    version, length = first_bytes >> 12, first_bytes & 255
+    count = _digit_count(length)
     if not MIN_BYTES <= length <= MAX_BYTES or (len(digits) < count and version != VERSION):
         raise BadInvitation(Flaw.TYPO)
     if len(digits) < count:
         raise BadInvitation(Flaw.INCOMPLETE)
-    padding = count * _BITS - length * 8
-    number = _number(digits[:count])
+    padding = count * _BITS_PER_DIGIT - length * 8
+    number = _parse_base32(digits[:count])
     if number & (1 << padding) - 1:
         raise BadInvitation(Flaw.TYPO)
     return decode_invitation((number >> padding).to_bytes(length, "big"))
 
 
-def _number(digits: str) -> int:
+def _parse_base32(digits: str) -> int:
     number = 0
     for digit in digits:
-        if digit not in _VALUES:
+        if digit not in _DIGIT_VALUES:
             raise BadInvitation(Flaw.TYPO)
-        number = number << _BITS | _VALUES[digit]
+        number = number << _BITS_PER_DIGIT | _DIGIT_VALUES[digit]
     return number
 
 

@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 from pkn_protocol.records.cbor import CidLink, Value, encode
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.limits import DRAFT_SIZES
+from pkn_protocol.records.limits import DRAFT_FIELD_SIZES
 from pkn_protocol.values import value_class
 
 NAME_BYTES = 16
@@ -25,14 +25,14 @@ MAX_CURSOR_BYTES = 512
 MAX_HOPS = 8
 MAX_SUMMARY_NAMES = 512
 MAX_DISCARDED_TABS = 256
-_KEY_BYTES, _ENTRY_BYTES = DRAFT_SIZES.start, DRAFT_SIZES.step
+_KEY_PREFIX_BYTES, _CLOCK_ENTRY_BYTES = DRAFT_FIELD_SIZES.start, DRAFT_FIELD_SIZES.step
 
 Clock: TypeAlias = Mapping[bytes, int]
 """The number of each tab's last batch. A branch that has it also has the tab's earlier ones."""
 
 
 @value_class
-class Start:
+class DraftStart:
     """The text that a draft begins with. Of two starts, the one with the greater (`time`, key) wins."""
 
     versions: tuple[Cid, ...]
@@ -42,7 +42,7 @@ class Start:
     text: str
 
     def key(self) -> bytes:
-        return _name(
+        return _hash_node(
             b"", [list(map(CidLink, self.versions)), self.time, self.title, list(self.tags), self.text]
         )
 
@@ -61,13 +61,13 @@ class Batch:
         return len(self.steps.encode())
 
     def name(self, parent: bytes) -> bytes:
-        return _name(parent, [self.tab, self.seq, self.author, self.steps])
+        return _hash_node(parent, [self.tab, self.seq, self.author, self.steps])
 
     def is_in(self, clock: Clock) -> bool:
         return self.seq <= clock.get(self.tab, 0)
 
 
-def _name(parent: bytes, value: Value) -> bytes:
+def _hash_node(parent: bytes, value: Value) -> bytes:
     return blake2b(parent + encode(value), digest_size=NAME_BYTES, person=b"pkn live v1").digest()
 
 
@@ -80,35 +80,37 @@ def clock_of(batches: Iterable[Batch]) -> dict[bytes, int]:
     return clock
 
 
-def covers(clock: Clock, other: Clock) -> bool:
+def clock_covers(clock: Clock, other: Clock) -> bool:
     return all(seq <= clock.get(tab, 0) for tab, seq in other.items())
 
 
-def joined(clocks: Iterable[Clock]) -> dict[bytes, int]:
-    found: dict[bytes, int] = {}
+def merge_clocks(clocks: Iterable[Clock]) -> dict[bytes, int]:
+    merged: dict[bytes, int] = {}
     for clock in clocks:
-        found |= {tab: seq for tab, seq in clock.items() if seq > found.get(tab, 0)}
-    return found
+        merged |= {tab: seq for tab, seq in clock.items() if seq > merged.get(tab, 0)}
+    return merged
 
 
 def write_clock(clock: Clock) -> bytes:
-    return b"".join(tab + seq.to_bytes(_ENTRY_BYTES - TAB_BYTES, "big") for tab, seq in clock.items())
+    return b"".join(tab + seq.to_bytes(_CLOCK_ENTRY_BYTES - TAB_BYTES, "big") for tab, seq in clock.items())
 
 
 def read_clock(data: bytes) -> dict[bytes, int]:
-    entries = (data[at : at + _ENTRY_BYTES] for at in range(0, len(data), _ENTRY_BYTES))
-    return {one[:TAB_BYTES]: int.from_bytes(one[TAB_BYTES:], "big") for one in entries}
+    entries = (
+        data[offset : offset + _CLOCK_ENTRY_BYTES] for offset in range(0, len(data), _CLOCK_ENTRY_BYTES)
+    )
+    return {entry[:TAB_BYTES]: int.from_bytes(entry[TAB_BYTES:], "big") for entry in entries}
 
 
-def draft_field(key: bytes, clock: Clock) -> bytes:
+def write_draft_field(key: bytes, clock: Clock) -> bytes:
     """Write a version's field `draft`. Of too many tabs, the last ones stay."""
-    return key[:_KEY_BYTES] + write_clock(clock)[_KEY_BYTES - DRAFT_SIZES[-1] :]
+    return key[:_KEY_PREFIX_BYTES] + write_clock(clock)[_KEY_PREFIX_BYTES - DRAFT_FIELD_SIZES[-1] :]
 
 
-def is_from(field: bytes, key: bytes) -> bool:
+def is_same_draft(field: bytes, key: bytes) -> bool:
     """Tell whether a field `draft` names the draft of a key, or of another such field."""
-    return field[:_KEY_BYTES] == key[:_KEY_BYTES]
+    return field[:_KEY_PREFIX_BYTES] == key[:_KEY_PREFIX_BYTES]
 
 
-def clock_in(field: bytes) -> dict[bytes, int]:
-    return read_clock(field[_KEY_BYTES:])
+def read_draft_clock(field: bytes) -> dict[bytes, int]:
+    return read_clock(field[_KEY_PREFIX_BYTES:])

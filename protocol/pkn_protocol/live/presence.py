@@ -6,9 +6,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid, DeviceId
 
 REPEAT_SECONDS = 20.0
-LIFE_SECONDS = 45.0
+LIFETIME_SECONDS = 45.0
 """An announcement outlasts one that is lost."""
-_DOUBT_SECONDS = 2.0
+_LOST_GRACE_SECONDS = 2.0
 MAX_ANNOUNCEMENTS = 1024
 MAX_PER_NEIGHBOUR = 256
 """Announcements that came from one neighbour, so that a liar leaves room for the others."""
@@ -16,38 +16,42 @@ MAX_PER_NEIGHBOUR = 256
 
 class Presence:
     def __init__(self) -> None:
-        self._heard: dict[tuple[Cid, DeviceId], tuple[m.Writing, float, DeviceId | None]] = {}
+        self._entries: dict[tuple[Cid, DeviceId], tuple[m.Writing, float, DeviceId | None]] = {}
 
     @property
-    def due(self) -> float | None:
-        return min((until for _, until, _ in self._heard.values()), default=None)
+    def next_expiry(self) -> float | None:
+        return min((expires_at for _, expires_at, _ in self._entries.values()), default=None)
 
-    def hear(self, said: m.Writing, source: DeviceId | None, now: float) -> bool:
+    def add_announcement(self, announcement: m.Writing, source: DeviceId | None, now: float) -> bool:
         """Note an announcement. Return whether it is new, and so has to be passed on."""
-        key = said.item, said.writer.device
-        if (known := self._heard.get(key)) is not None:
-            if said.count <= known[0].count:
+        key = announcement.item, announcement.writer.device
+        if (previous := self._entries.get(key)) is not None:
+            if announcement.count <= previous[0].count:
                 return False
         elif source is not None and (
-            len(self._heard) >= MAX_ANNOUNCEMENTS
-            or sum(one[2] == source for one in self._heard.values()) >= MAX_PER_NEIGHBOUR
+            len(self._entries) >= MAX_ANNOUNCEMENTS
+            or sum(entry[2] == source for entry in self._entries.values()) >= MAX_PER_NEIGHBOUR
         ):
             return False
-        self._heard[key] = said, now + LIFE_SECONDS, source
+        self._entries[key] = announcement, now + LIFETIME_SECONDS, source
         return True
 
-    def doubt(self, device: DeviceId, now: float) -> None:
+    def on_neighbour_lost(self, device: DeviceId, now: float) -> None:
         """Let the announcements of a lost neighbour end soon. If it still writes, it repeats them."""
-        for key, (said, until, source) in self._heard.items():
-            if said.writer.device == device:
-                self._heard[key] = said, min(until, now + _DOUBT_SECONDS), source
+        for key, (announcement, expires_at, source) in self._entries.items():
+            if announcement.writer.device == device:
+                self._entries[key] = announcement, min(expires_at, now + _LOST_GRACE_SECONDS), source
 
     def expire(self, now: float) -> None:
-        self._heard = {key: one for key, one in self._heard.items() if one[1] > now}
+        self._entries = {key: entry for key, entry in self._entries.items() if entry[1] > now}
 
-    def source(self, item: Cid, device: DeviceId) -> DeviceId | None:
-        return known[2] if (known := self._heard.get((item, device))) else None
+    def source_of(self, item: Cid, device: DeviceId) -> DeviceId | None:
+        return entry[2] if (entry := self._entries.get((item, device))) else None
 
-    def writing(self, item: Cid | None = None) -> list[m.Writing]:
-        found = (said for said, _, _ in self._heard.values())
-        return [said for said in found if not said.left and item in (None, said.item)]
+    def active_announcements(self, item: Cid | None = None) -> list[m.Writing]:
+        announcements = (announcement for announcement, _, _ in self._entries.values())
+        return [
+            announcement
+            for announcement in announcements
+            if not announcement.left and item in (None, announcement.item)
+        ]

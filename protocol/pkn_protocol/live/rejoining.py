@@ -14,63 +14,69 @@ from pkn_protocol.text.diff3 import Conflict, diff3
 from pkn_protocol.text.matching import LineMatcher
 
 _WORD = re.compile(r"\s*\S+|\s+")
-_SURE_WORDS = 3
-_REACH = 8
+_MIN_SHARED_WORDS = 3
+_LOOKAHEAD_LINES = 8
 """Lines that one side may have put before a line that both went on with."""
 
 
-def rejoin(base: str, one: str, other: str) -> str:
+def rejoin_texts(base: str, left: str, right: str) -> str:
     """Raises TooDifferent if comparing the texts would take too long."""
-    texts = [text.rstrip("\n").split("\n") for text in (base, one, other)]
+    texts = [text.rstrip("\n").split("\n") for text in (base, left, right)]
     pairs = [pair for text in texts[1:] for pair in pairwise(["", *text])]
     # Both sides may have put a paragraph behind the same blank line.
-    openers = {line for _, line in pairs if line.strip()} - {line for before, line in pairs if before.strip()}
+    paragraph_starts = {line for _, line in pairs if line.strip()} - {
+        line for previous, line in pairs if previous.strip()
+    }
     lines: list[str] = []
     for chunk in diff3(*texts):
-        for line in _union(chunk) if isinstance(chunk, Conflict) else chunk:
-            lines += ["", line] if line in openers and lines and lines[-1].strip() else [line]
+        for line in _resolve_conflict(chunk) if isinstance(chunk, Conflict) else chunk:
+            lines += ["", line] if line in paragraph_starts and lines and lines[-1].strip() else [line]
     return "\n".join(lines).rstrip("\n") + "\n"
 
 
-def _union(chunk: Conflict) -> Iterator[str]:
-    old = {line for line in chunk.base if line.strip()}
-    for tag, begin, end, other_begin, other_end in LineMatcher(None, chunk.one, chunk.other).get_opcodes():
-        one, other = chunk.one[begin:end], chunk.other[other_begin:other_end]
+def _resolve_conflict(chunk: Conflict) -> Iterator[str]:
+    base_lines = {line for line in chunk.base if line.strip()}
+    for tag, begin, end, right_begin, right_end in LineMatcher(None, chunk.one, chunk.other).get_opcodes():
+        left, right = chunk.one[begin:end], chunk.other[right_begin:right_end]
         if tag == "equal":
-            yield from one
+            yield from left
         else:
             # One side has changed or deleted such a line.
-            yield from _both(
-                [line for line in one if line not in old], [line for line in other if line not in old]
+            yield from _merge_added_lines(
+                [line for line in left if line not in base_lines],
+                [line for line in right if line not in base_lines],
             )
 
 
-def _both(one: Sequence[str], other: list[str]) -> Iterator[str]:
-    for line in one:
-        for at, candidate in enumerate(other[:_REACH]):
-            if (both := _one_line(line, candidate)) is not None:
-                yield from (*other[:at], both)
-                del other[: at + 1]
+def _merge_added_lines(left: Sequence[str], right: list[str]) -> Iterator[str]:
+    for line in left:
+        for index, candidate in enumerate(right[:_LOOKAHEAD_LINES]):
+            if (joined := _join_lines(line, candidate)) is not None:
+                yield from (*right[:index], joined)
+                del right[: index + 1]
                 break
         else:
             yield line
-    yield from other
+    yield from right
 
 
-def _one_line(one: str, other: str) -> str | None:
+def _join_lines(left: str, right: str) -> str | None:
     """Join two lines that were one at the split. The words that each side put between stand both."""
-    short, long = sorted((one, other), key=len)
+    short, long = sorted((left, right), key=len)
     if short.strip() and long.startswith(short):
         return long
-    a, b = _WORD.findall(one), _WORD.findall(other)
-    first = _equal(a, b)
-    last = _equal(a[first:][::-1], b[first:][::-1])
-    shared = sum(any(map(str.isalnum, word)) for word in (*a[:first], *a[len(a) - last :]))
-    if shared < _SURE_WORDS and 2 * shared < max(min(len(a), len(b)), 3):
+    left_words, right_words = _WORD.findall(left), _WORD.findall(right)
+    prefix = _common_prefix_length(left_words, right_words)
+    suffix = _common_prefix_length(left_words[prefix:][::-1], right_words[prefix:][::-1])
+    shared_words = sum(
+        any(map(str.isalnum, word))
+        for word in (*left_words[:prefix], *left_words[len(left_words) - suffix :])
+    )
+    if shared_words < _MIN_SHARED_WORDS and 2 * shared_words < max(min(len(left_words), len(right_words)), 3):
         return None
-    gap = "" if first or not a[: len(a) - last] else " "
-    return "".join((*a[: len(a) - last], gap, *b[first:]))
+    gap = "" if prefix or not left_words[: len(left_words) - suffix] else " "
+    return "".join((*left_words[: len(left_words) - suffix], gap, *right_words[prefix:]))
 
 
-def _equal(one: Sequence[str], other: Sequence[str]) -> int:
-    return len(list(takewhile(lambda pair: pair[0] == pair[1], zip(one, other, strict=False))))
+def _common_prefix_length(left: Sequence[str], right: Sequence[str]) -> int:
+    return len(list(takewhile(lambda pair: pair[0] == pair[1], zip(left, right, strict=False))))

@@ -12,9 +12,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import field, replace
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.live.batches import MAX_HOPS, Batch, Start
+from pkn_protocol.live.batches import MAX_HOPS, Batch, DraftStart
 from pkn_protocol.live.tree import StepTree
-from pkn_protocol.live.turns import Turns
+from pkn_protocol.live.turns import OfferQueue
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.values import dataclass
 
@@ -28,73 +28,73 @@ class _Peer:
     """A connected device that attends."""
 
     route: m.Attend
-    told: m.Attend | None = None
-    has_summary: bool = False
-    """This side has sent its `held`."""
-    held: m.Held | None = None
-    served: StepTree | None = None
-    sent: int = 0
-    """The peer has so many nodes of `served`, in their order."""
-    cursors: dict[bytes, int] = field(default_factory=dict)
+    sent_route: m.Attend | None = None
+    has_our_summary: bool = False
+    """This side has sent its `summary`."""
+    summary: m.Held | None = None
+    served_tree: StepTree | None = None
+    sent_nodes: int = 0
+    """The peer has so many nodes of `served_tree`, in their order."""
+    cursor_counts: dict[bytes, int] = field(default_factory=dict)
     """The count of each cursor that the peer has."""
 
 
 class LiveSession:
-    """Call `advance` after any other method, and at `due`. It returns the messages to send."""
+    """Call `advance` after any other method, and at `deadline`. It returns the messages to send."""
 
     def __init__(self, item: Cid, me: m.Contact, since: int, tree: StepTree | None = None) -> None:
         self.item, self.me, self.tree = item, me, tree
         self.peers: dict[DeviceId, _Peer] = {}
         self.cursors: dict[bytes, m.Cursor] = {}
-        self.route = self._alone = m.Attend(item, since, (me.device,))
-        self.doubted: DeviceId | None = None
+        self.route = self._route_as_host = m.Attend(item, since, (me.device,))
+        self.suspect: DeviceId | None = None
         """The followed neighbour, if the last `advance` had to repeat an offer."""
-        self._count = since
-        self._turns = Turns()
-        self._passing: list[m.Submit] = []
-        self._passed: deque[tuple[bytes, bytes]] = deque(maxlen=_MAX_TABS)
-        self._own: dict[bytes, tuple[m.Submit, float | None]] = {}
+        self._cursor_count = since
+        self._turns = OfferQueue()
+        self._offers_to_forward: list[m.Submit] = []
+        self._forwarded_offers: deque[tuple[bytes, bytes]] = deque(maxlen=_MAX_TABS)
+        self._own_offers: dict[bytes, tuple[m.Submit, float | None]] = {}
         """The open offers of this machine's tabs, with the times to repeat them."""
 
     @property
-    def followed(self) -> DeviceId | None:
+    def upstream(self) -> DeviceId | None:
         """The neighbour on the way to the host. The host has none."""
         return self.route.path[-2] if len(self.route.path) > 1 else None
 
     @property
     def is_idle_host(self) -> bool:
-        return self.followed is None and not self._turns.waiting and not self._own
+        return self.upstream is None and not self._turns.waiting and not self._own_offers
 
     @property
-    def due(self) -> float | None:
-        times = (self._turns.until, *(at for _, at in self._own.values()))
-        return min((one for one in times if one is not None), default=None)
+    def deadline(self) -> float | None:
+        times = (self._turns.turn_ends_at, *(retry_at for _, retry_at in self._own_offers.values()))
+        return min((time for time in times if time is not None), default=None)
 
     def greeting(self) -> m.Attend:
         """Make the first message for a device that is not among `peers`."""
         return replace(self.route, first=True)
 
-    def begin(self, start: Start) -> None:
+    def adopt_start(self, start: DraftStart) -> None:
         """Go on with another draft, if its start wins."""
         if self.tree is None or (start.time, start.key()) > self.tree.rank:
             self.tree = StepTree(start)
 
     def offer(self, tab: bytes, parent: bytes, batches: Sequence[Batch]) -> None:
-        self._own[tab] = m.Submit(self.item, tab, parent, tuple(batches)), None
+        self._own_offers[tab] = m.Submit(self.item, tab, parent, tuple(batches)), None
 
-    def point(self, tab: bytes, place: str) -> None:
+    def move_cursor(self, tab: bytes, place: str) -> None:
         """Move the cursor of one of this machine's tabs. An empty place removes it."""
-        self._count += 1
-        self._note(m.Cursor(self.item, tab, self.me, self._count, place))
+        self._cursor_count += 1
+        self._store_cursor(m.Cursor(self.item, tab, self.me, self._cursor_count, place))
 
-    def lose(self, device: DeviceId) -> None:
+    def remove_peer(self, device: DeviceId) -> None:
         self.peers.pop(device, None)
 
     def receive(self, device: DeviceId, message: m.Message) -> None:
         peer = self.peers.get(device)
         match message:
             case m.Attend() if message.path[-1:] != (device,):
-                self.lose(device)
+                self.remove_peer(device)
             case m.Attend() if peer is None or message.first:
                 self.peers[device] = _Peer(message)
             case _ if peer is None:
@@ -102,31 +102,39 @@ class LiveSession:
             case m.Attend():
                 peer.route = message
             case m.Held():
-                peer.held, peer.served = message, None
+                peer.summary, peer.served_tree = message, None
             case m.Begin():
-                peer.held = m.Held(self.item, message.start.time, message.start.key())
-                self.begin(message.start)
+                peer.summary = m.Held(self.item, message.start.time, message.start.key())
+                self.adopt_start(message.start)
             case m.Steps() if self.tree is not None:
                 self.tree.add(message.parent, message.batches, device)
             case m.Submit() if message.hops < MAX_HOPS:
-                self._passing.append(replace(message, hops=message.hops + 1))
+                self._offers_to_forward.append(replace(message, hops=message.hops + 1))
             case m.Cursor() if message.writer.device != self.me.device:
-                self._note(message)
-                if message.tab in peer.cursors:
-                    peer.cursors[message.tab] = message.count
+                self._store_cursor(message)
+                if message.tab in peer.cursor_counts:
+                    peer.cursor_counts[message.tab] = message.count
 
     def advance(self, now: float) -> list[tuple[DeviceId, m.Message]]:
         self._choose_route()
-        offers, self._passing = [*self._passing, *self._own_offers(now)], []
-        self.doubted = self.followed if any((one.tab, one.parent) in self._passed for one in offers) else None
-        self._passed.extend((one.tab, one.parent) for one in offers)
-        if self.followed is None and self.tree is not None:
+        offers, self._offers_to_forward = [*self._offers_to_forward, *self._due_own_offers(now)], []
+        self.suspect = (
+            self.upstream
+            if any((offer.tab, offer.parent) in self._forwarded_offers for offer in offers)
+            else None
+        )
+        self._forwarded_offers.extend((offer.tab, offer.parent) for offer in offers)
+        if self.upstream is None and self.tree is not None:
             for offer in offers:
                 self._turns.add(offer)
             self._turns.advance(self.tree, now)
-            self._drop_answered()
-        sends = [(device, one) for device, peer in self.peers.items() for one in self._news(device, peer)]
-        return sends + [(self.followed, offer) for offer in offers if self.followed is not None]
+            self._drop_closed_offers()
+        updates = [
+            (device, message)
+            for device, peer in self.peers.items()
+            for message in self._updates_for(device, peer)
+        ]
+        return updates + [(self.upstream, offer) for offer in offers if self.upstream is not None]
 
     def _choose_route(self) -> None:
         me = self.me.device
@@ -135,55 +143,66 @@ class LiveSession:
             for peer in self.peers.values()
             if me not in peer.route.path and len(peer.route.path) < MAX_HOPS
         )
-        best = min((self._alone, *routes), key=lambda one: (one.since, one.path[0], len(one.path), one.path))
+        best = min(
+            (self._route_as_host, *routes),
+            key=lambda route: (route.since, route.path[0], len(route.path), route.path),
+        )
         if best != self.route:
-            self.route, self._turns = best, Turns()
-            self._own = {tab: (offer, None) for tab, (offer, _) in self._own.items()}
+            self.route, self._turns = best, OfferQueue()
+            self._own_offers = {tab: (offer, None) for tab, (offer, _) in self._own_offers.items()}
 
-    def _own_offers(self, now: float) -> Iterator[m.Submit]:
+    def _due_own_offers(self, now: float) -> Iterator[m.Submit]:
         """Yield the offers to send. An outdated one goes once, to take its place in the host's queue."""
-        for tab, (offer, at) in list(self._own.items()):
-            if at is None or (at <= now and self._is_open(offer)):
-                self._own[tab] = offer, now + RETRY_SECONDS
+        for tab, (offer, retry_at) in list(self._own_offers.items()):
+            if retry_at is None or (retry_at <= now and self._is_offer_open(offer)):
+                self._own_offers[tab] = offer, now + RETRY_SECONDS
                 yield offer
-        self._drop_answered()
+        self._drop_closed_offers()
 
-    def _drop_answered(self) -> None:
-        self._own = {tab: one for tab, one in self._own.items() if self._is_open(one[0])}
+    def _drop_closed_offers(self) -> None:
+        self._own_offers = {
+            tab: entry for tab, entry in self._own_offers.items() if self._is_offer_open(entry[0])
+        }
 
-    def _is_open(self, offer: m.Submit) -> bool:
+    def _is_offer_open(self, offer: m.Submit) -> bool:
         if (tree := self.tree) is None or offer.parent != tree.head:
             return False
         return not offer.batches[0].is_in(tree.clock) and tree.has_room(offer.batches)
 
-    def _news(self, device: DeviceId, peer: _Peer) -> Iterator[m.Message]:
-        if peer.told != self.route:
-            peer.told = self.route
+    def _updates_for(self, device: DeviceId, peer: _Peer) -> Iterator[m.Message]:
+        if peer.sent_route != self.route:
+            peer.sent_route = self.route
             yield self.route
-        if device != self.followed and peer.route.path[-2:-1] != (self.me.device,):
+        if device != self.upstream and peer.route.path[-2:-1] != (self.me.device,):
             return
         tree = self.tree
-        if not peer.has_summary:
-            peer.has_summary = True
+        if not peer.has_our_summary:
+            peer.has_our_summary = True
             yield m.Held(self.item) if tree is None else m.Held(self.item, *tree.rank, tree.summary())
-        if tree is None or peer.held is None or (theirs := (peer.held.time, peer.held.key)) > tree.rank:
+        if (
+            tree is None
+            or peer.summary is None
+            or (peer_rank := (peer.summary.time, peer.summary.key)) > tree.rank
+        ):
             return
-        if peer.served is tree:
-            names = tree.order[peer.sent :]
-        elif theirs == tree.rank:
-            names = tree.beyond(peer.held.names)
+        if peer.served_tree is tree:
+            names = tree.order[peer.sent_nodes :]
+        elif peer_rank == tree.rank:
+            names = tree.nodes_missing_from(peer.summary.names)
         else:
             names = tree.order
             yield m.Begin(self.item, tree.start)
-        # After a new `held`, the peer may lack even the nodes that it once sent.
-        names = [one for one in names if peer.served is not tree or tree.nodes[one].source != device]
-        peer.served, peer.sent = tree, len(tree.order)
-        yield from (m.Steps(self.item, *run) for run in tree.runs(names))
-        yield from (one for tab, one in self.cursors.items() if peer.cursors.get(tab, -1) < one.count)
-        peer.cursors = {tab: one.count for tab, one in self.cursors.items()}
+        # After a new `summary`, the peer may lack even the nodes that it once sent.
+        names = [name for name in names if peer.served_tree is not tree or tree.nodes[name].source != device]
+        peer.served_tree, peer.sent_nodes = tree, len(tree.order)
+        yield from (m.Steps(self.item, *run) for run in tree.group_into_runs(names))
+        yield from (
+            cursor for tab, cursor in self.cursors.items() if peer.cursor_counts.get(tab, -1) < cursor.count
+        )
+        peer.cursor_counts = {tab: cursor.count for tab, cursor in self.cursors.items()}
 
-    def _note(self, cursor: m.Cursor) -> None:
-        if (known := self.cursors.get(cursor.tab)) is None or known.count < cursor.count:
+    def _store_cursor(self, cursor: m.Cursor) -> None:
+        if (previous := self.cursors.get(cursor.tab)) is None or previous.count < cursor.count:
             self.cursors.pop(cursor.tab, None)
             self.cursors[cursor.tab] = cursor
         if len(self.cursors) > _MAX_TABS:

@@ -15,10 +15,10 @@ from pkn_protocol.live.batches import (
     MAX_SUMMARY_NAMES,
     Batch,
     Clock,
-    Start,
+    DraftStart,
+    clock_covers,
     clock_of,
-    covers,
-    joined,
+    merge_clocks,
 )
 from pkn_protocol.records.ids import AuthorId
 
@@ -26,7 +26,7 @@ MAX_TREE_BYTES = 24 * 1024 * 1024
 """Size of a tree: some 80,000 keys, or five people who type for an hour without a pause."""
 MAX_TIPS = 256
 MAX_TABS = 4096
-_NODE_BYTES = 200
+_NODE_OVERHEAD_BYTES = 200
 """The cost of a batch beside its steps."""
 
 
@@ -43,7 +43,7 @@ Run = tuple[bytes, tuple[Batch, ...]]
 
 
 class StepTree:
-    def __init__(self, start: Start) -> None:
+    def __init__(self, start: DraftStart) -> None:
         self.start = start
         self.key = start.key()
         self.nodes: dict[bytes, Node] = {}
@@ -53,9 +53,9 @@ class StepTree:
         self.authors: dict[bytes, AuthorId] = {}
         """The person at each tab."""
         self.size = 0
-        self.walked = 0
+        self.visited_nodes = 0
         """The nodes that were visited in search of branches. It measures the work that a peer causes."""
-        self._tips: dict[bytes, dict[bytes, int]] = {self.key: {}}
+        self._tip_clocks: dict[bytes, dict[bytes, int]] = {self.key: {}}
 
     @property
     def rank(self) -> tuple[int, bytes]:
@@ -68,41 +68,41 @@ class StepTree:
     @property
     def clock(self) -> Clock:
         """The clock of the line."""
-        return self._tips[self.head]
+        return self._tip_clocks[self.head]
 
     @property
-    def breadth(self) -> int:
+    def clock_entry_count(self) -> int:
         """The number of entries in the clocks of all branches."""
-        return sum(map(len, self._tips.values()))
+        return sum(map(len, self._tip_clocks.values()))
 
-    def whole_clock(self) -> Clock:
-        return joined(self._tips.values())
+    def merged_clock(self) -> Clock:
+        return merge_clocks(self._tip_clocks.values())
 
-    def typist(self, tab: bytes) -> AuthorId | None:
+    def author_of_tab(self, tab: bytes) -> AuthorId | None:
         """Find the person who typed a tab's batches. The tab of the key only reads the start anew."""
         return None if self.key.startswith(tab) else self.authors.get(tab)
 
-    def has(self, name: bytes) -> bool:
+    def has_node(self, name: bytes) -> bool:
         return name == self.key or name in self.nodes
 
     def has_room(self, batches: Sequence[Batch]) -> bool:
-        is_small = self.size + sum(one.size + _NODE_BYTES for one in batches) <= MAX_TREE_BYTES
-        return is_small and len(self.clock) + len({one.tab for one in batches}) <= MAX_TABS
+        fits_size = self.size + sum(batch.size + _NODE_OVERHEAD_BYTES for batch in batches) <= MAX_TREE_BYTES
+        return fits_size and len(self.clock) + len({batch.tab for batch in batches}) <= MAX_TABS
 
     def add(self, parent: bytes, batches: Iterable[Batch], source: bytes | None = None) -> None:
         """Add a run, up to the first batch that its branch has already or that finds no room."""
-        for batch in batches if self.has(parent) else ():
+        for batch in batches if self.has_node(parent) else ():
             name = batch.name(parent)
-            if name not in self.nodes and not self._grow(name, parent, batch, source):
+            if name not in self.nodes and not self._add_node(name, parent, batch, source):
                 return
             parent = name
 
-    def _grow(self, name: bytes, parent: bytes, batch: Batch, source: bytes | None) -> bool:
-        if (clock := self._tips.get(parent)) is None:
-            if len(self._tips) >= MAX_TIPS:
+    def _add_node(self, name: bytes, parent: bytes, batch: Batch, source: bytes | None) -> bool:
+        if (clock := self._tip_clocks.get(parent)) is None:
+            if len(self._tip_clocks) >= MAX_TIPS:
                 return False
             clock = clock_of(self.batches(self.branch(parent)))
-        size = self.size + batch.size + _NODE_BYTES
+        size = self.size + batch.size + _NODE_OVERHEAD_BYTES
         if batch.is_in(clock) or size > MAX_TREE_BYTES or len(clock) > MAX_TABS:
             return False
         depth = 1 if parent == self.key else self.nodes[parent].depth + 1
@@ -110,49 +110,52 @@ class StepTree:
         self.order.append(name)
         self.authors.setdefault(batch.tab, batch.author)
         clock[batch.tab] = batch.seq
-        self._tips.pop(parent, None)
-        self._tips[name] = clock
+        self._tip_clocks.pop(parent, None)
+        self._tip_clocks[name] = clock
         if (depth, name) > (len(self.line), self.head):
-            keep, names = self.fork(name)
-            self.line[keep:] = names
+            shared_count, names = self.find_fork(name)
+            self.line[shared_count:] = names
         return True
 
     def batches(self, names: Iterable[bytes]) -> list[Batch]:
         return [self.nodes[name].batch for name in names]
 
-    def fork(self, name: bytes) -> tuple[int, list[bytes]]:
+    def find_fork(self, name: bytes) -> tuple[int, list[bytes]]:
         """Count the batches that a node's branch shares with the line, and list the others."""
         names = []
         while (node := self.nodes.get(name)) and self.line[node.depth - 1 : node.depth] != [name]:
             names.append(name)
             name = node.parent
-        self.walked += len(names)
+        self.visited_nodes += len(names)
         return node.depth if node else 0, names[::-1]
 
     def branch(self, name: bytes) -> list[bytes]:
-        keep, names = self.fork(name)
-        self.walked += keep
-        return self.line[:keep] + names
+        shared_count, names = self.find_fork(name)
+        self.visited_nodes += shared_count
+        return self.line[:shared_count] + names
 
-    def loose(self) -> bytes | None:
+    def find_unmerged_tip(self) -> bytes | None:
         """Find the tip of a branch that has batches which the line lacks."""
-        return min((tip for tip, clock in self._tips.items() if not covers(self.clock, clock)), default=None)
+        return min(
+            (tip for tip, clock in self._tip_clocks.items() if not clock_covers(self.clock, clock)),
+            default=None,
+        )
 
     def summary(self) -> tuple[bytes, ...]:
         """Name the tips, and ever fewer nodes down the line. A peer leaves out all that leads to these."""
         earlier = (self.line[-(2**power)] for power in range(len(self.line).bit_length()))
-        return tuple(dict.fromkeys((*self._tips, *earlier)))[:MAX_SUMMARY_NAMES]
+        return tuple(dict.fromkeys((*self._tip_clocks, *earlier)))[:MAX_SUMMARY_NAMES]
 
-    def beyond(self, held: Iterable[bytes]) -> list[bytes]:
+    def nodes_missing_from(self, peer_names: Iterable[bytes]) -> list[bytes]:
         """List the nodes that lead to none of these."""
         known = set()
-        for name in held:
+        for name in peer_names:
             while name in self.nodes and name not in known:
                 known.add(name)
                 name = self.nodes[name].parent
         return [name for name in self.order if name not in known]
 
-    def runs(self, names: Iterable[bytes]) -> Iterator[Run]:
+    def group_into_runs(self, names: Iterable[bytes]) -> Iterator[Run]:
         """Group nodes into runs that each fit a message."""
         run: list[Batch] = []
         parent, last, size = b"", b"", 0

@@ -10,11 +10,11 @@ TURN_SECONDS = 1.5
 _MAX_WAITING_TABS = 128
 
 
-class Turns:
+class OfferQueue:
     def __init__(self) -> None:
         self.waiting: dict[bytes, m.Submit] = {}
         """Each tab's last offer, in the order of their turns."""
-        self.until: float | None = None
+        self.turn_ends_at: float | None = None
         """The end of the first tab's turn."""
 
     def add(self, offer: m.Submit) -> None:
@@ -28,9 +28,9 @@ class Turns:
             if offer.parent == tree.head:
                 if tree.has_room(offer.batches):
                     tree.add(offer.parent, offer.batches)
-            elif not all(one.is_in(tree.clock) for one in offer.batches):
-                self.until = now + TURN_SECONDS if self.until is None else self.until
-                if now < self.until:
+            elif not all(batch.is_in(tree.clock) for batch in offer.batches):
+                self.turn_ends_at = now + TURN_SECONDS if self.turn_ends_at is None else self.turn_ends_at
+                if now < self.turn_ends_at:
                     return
             del self.waiting[offer.tab]
-            self.until = None
+            self.turn_ends_at = None

@@ -9,22 +9,22 @@ from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.invitations.links import link_proof, proves_link
 from pkn_protocol.mailbox.files import (
     MAX_FILE_NAMES,
-    NAME_BYTES,
+    MAX_NAME_BYTES,
     BadFile,
     Cover,
     FileKind,
     FileSigner,
-    Slot,
-    decoding,
-    derive,
+    KeySlot,
+    derive_key,
+    errors_as_bad_file,
     join_frames,
-    read_device,
     read_fields,
     seal,
     seal_file,
     split_evenly,
     split_frames,
     unseal,
+    verify_device_record,
     write_fields,
 )
 from pkn_protocol.records.cbor import CidLink
@@ -55,20 +55,20 @@ class Pack:
     """Sealed records, each with its payload's only block or with nothing."""
 
     records: Sequence[tuple[bytes, bytes]]
-    gone: Mapping[Cid, Cid]
+    erasures: Mapping[Cid, Cid]
     """Erased records, each with the change of the key that sealed its erasure."""
 
 
 @value_class
 class MailboxReceipt:
-    seen: tuple[str, ...] = ()
-    refused: tuple[AuthorId, ...] = ()
+    seen_packs: tuple[str, ...] = ()
+    refused_removers: tuple[AuthorId, ...] = ()
     """The people whose removals the signer does not take."""
-    leaves: tuple[Cid, ...] = ()
+    given_up_seats: tuple[Cid, ...] = ()
     """The seats that the signer gives up."""
-    last: tuple[str, ...] = ()
+    last_packs: tuple[str, ...] = ()
     """A leaver's packs, which an admin reads first."""
-    damaged: tuple[str, ...] = ()
+    damaged_files: tuple[str, ...] = ()
     """The files that the signer asks their holders to post again."""
     agent: str | None = None
     """Program and version, as in `hello`."""
@@ -88,7 +88,7 @@ class Refusal:
     state: JoinState
 
 
-Message: TypeAlias = MailboxReceipt | Knock | Refusal
+MessageBody: TypeAlias = MailboxReceipt | Knock | Refusal
 """A body that opens with its cover."""
 
 
@@ -101,40 +101,51 @@ def seal_letter(
     seed: bytes,
 ) -> bytes:
     """Write a letter or notice. `keys` has the secrets for each recipient's public key."""
-    rings = {to: b"".join(cid + secret for cid, secret in sorted(ring.items())) for to, ring in keys.items()}
-    ring_keys = {ring: derive(b"ring", seed, ring) for ring in set(rings.values())}
-    boxes = sorted(derive(b"ring name", key) + seal(key, ring) for ring, key in ring_keys.items())
+    rings = {
+        recipient: b"".join(cid + secret for cid, secret in sorted(ring.items()))
+        for recipient, ring in keys.items()
+    }
+    ring_keys = {ring: derive_key(b"ring", seed, ring) for ring in set(rings.values())}
+    boxes = sorted(derive_key(b"ring name", key) + seal(key, ring) for ring, key in ring_keys.items())
     body = [write_fields(circle=letter.circle), *map(join_frames, (letter.changes, letter.records, boxes))]
     return seal_file(
-        kind, cover, body, signer, seed, ring_keys={to: ring_keys[ring] for to, ring in rings.items()}
+        kind,
+        cover,
+        body,
+        signer,
+        seed,
+        ring_keys={recipient: ring_keys[ring] for recipient, ring in rings.items()},
     )
 
 
-def read_letter(body: Sequence[bytes], slot: Slot) -> tuple[Letter, dict[Cid, bytes]]:
+def read_letter(body: Sequence[bytes], slot: KeySlot) -> tuple[Letter, dict[Cid, bytes]]:
     """Read a letter, and the secrets that it gives to the holder of a slot."""
-    with decoding():
+    with errors_as_bad_file():
         fields, changes, records, boxes = body[:4]
-        circle, name = read_fields(fields).text("circle", AUDIENCE_BYTES), derive(b"ring name", slot.ring_key)
-        [box] = (one[KEY_BYTES:] for one in split_frames(boxes) if one.startswith(name))
+        circle, ring_name = (
+            read_fields(fields).text("circle", AUDIENCE_BYTES),
+            derive_key(b"ring name", slot.ring_key),
+        )
+        [box] = (frame[KEY_BYTES:] for frame in split_frames(boxes) if frame.startswith(ring_name))
     ring = split_evenly(unseal(slot.ring_key, box), CID_BYTES + KEY_BYTES, MAX_CHANGES)
-    secrets = {Cid(one[:CID_BYTES]): one[CID_BYTES:] for one in ring}
+    secrets = {Cid(pair[:CID_BYTES]): pair[CID_BYTES:] for pair in ring}
     return Letter(circle, split_frames(changes), split_frames(records)), secrets
 
 
 def write_pack(pack: Pack) -> list[bytes]:
-    gone = b"".join(record + key for record, key in sorted(pack.gone.items()))
-    return [gone, *(block for pair in pack.records for block in pair)]
+    erasures = b"".join(record + key for record, key in sorted(pack.erasures.items()))
+    return [erasures, *(block for pair in pack.records for block in pair)]
 
 
 def read_pack(body: Sequence[bytes]) -> Pack:
     if len(body) % 2 == 0:
         raise BadFile("a frame of the pack is missing")
-    gone = split_evenly(body[0], 2 * CID_BYTES, MAX_PACK_ERASURES)
+    erasures = split_evenly(body[0], 2 * CID_BYTES, MAX_PACK_ERASURES)
     records = list(zip(body[1::2], body[2::2], strict=True))
-    return Pack(records, {Cid(one[:CID_BYTES]): Cid(one[CID_BYTES:]) for one in gone})
+    return Pack(records, {Cid(pair[:CID_BYTES]): Cid(pair[CID_BYTES:]) for pair in erasures})
 
 
-def write_message(message: Message) -> bytes:
+def write_message(message: MessageBody) -> bytes:
     match message:
         case MailboxReceipt(seen, refused, leaves, last, damaged, agent):
             return write_fields(
@@ -151,29 +162,31 @@ def write_message(message: Message) -> bytes:
             return write_fields(circle=circle, knock=knock, state=state.value)
 
 
-def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> Message:
-    with decoding():
+def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> MessageBody:
+    with errors_as_bad_file():
         [fields] = map(read_fields, body[:1])
         if kind is FileKind.RECEIPT:
             return MailboxReceipt(
-                fields.texts("seen", MAX_FILE_NAMES, NAME_BYTES),
+                fields.texts("seen", MAX_FILE_NAMES, MAX_NAME_BYTES),
                 fields.authors("refused", MAX_CHANGES),
                 fields.records("leaves", MAX_CHANGES),
-                fields.texts("last", MAX_FILE_NAMES, NAME_BYTES),
-                fields.texts("damaged", MAX_FILE_NAMES, NAME_BYTES),
+                fields.texts("last", MAX_FILE_NAMES, MAX_NAME_BYTES),
+                fields.texts("damaged", MAX_FILE_NAMES, MAX_NAME_BYTES),
                 fields.optional_text("agent", 64),
             )
         if kind is FileKind.REFUSAL:
             state = JoinState(fields.integer("state", 0, 255))
             if state not in FINAL_STATES:
                 raise BadFile("state: no refusal")
-            return Refusal(fields.text("circle", AUDIENCE_BYTES), fields.text("knock", NAME_BYTES), state)
+            return Refusal(fields.text("circle", AUDIENCE_BYTES), fields.text("knock", MAX_NAME_BYTES), state)
         proof, record = fields.bytes("proof", SIGNATURE_BYTES), fields.bytes("device", 1, CHANGE_BYTES)
         guest = cover.author, cover.device
-        if read_device(record) != guest or not proves_link(cover.secret, derive(b"guest", *guest), proof):
+        if verify_device_record(record) != guest or not proves_link(
+            cover.secret, derive_key(b"guest", *guest), proof
+        ):
             raise BadFile("the guest has not proved the link")
         return Knock(member_name(fields.text("name", MEMBER_NAME_BYTES, least=0)), proof, record)
 
 
 def make_knock(link_secret: bytes, name: str, author: AuthorId, device: DeviceId, record: bytes) -> Knock:
-    return Knock(member_name(name), link_proof(link_secret, derive(b"guest", author, device))[1], record)
+    return Knock(member_name(name), link_proof(link_secret, derive_key(b"guest", author, device))[1], record)

@@ -22,20 +22,20 @@ from pkn_protocol.teams.changes import CHANGE_BYTES
 from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
-FILE_BYTES = 32 * 1024 * 1024
+MAX_FILE_BYTES = 32 * 1024 * 1024
 """Room for a letter with a full log. A larger file is never read."""
 MAX_FILE_NAMES = 4096
 """Files in one list of names."""
-NAME_BYTES = 48
+MAX_NAME_BYTES = 48
 _MAGIC = b"pkn mailbox 1\n"
-_CONTEXT = b"pkn mailbox cover 1"
-_FIELDS_BYTES = 1024 * 1024
+_SIGNING_CONTEXT = b"pkn mailbox cover 1"
+_MAX_FIELDS_BYTES = 1024 * 1024
 """Of one CBOR map. All that is longer lies in frames, which cannot unfold in memory."""
 _MARK_BYTES = 8
 _SLOT_BYTES = CID_BYTES + 2 * KEY_BYTES + SEAL_BYTES
 _MAX_SLOTS = 16_384
 _LENGTH_BYTES = 4
-_ONCE = bytes(24)
+_ZERO_NONCE = bytes(24)
 """The nonce of all boxes. Each key seals one plaintext."""
 
 
@@ -49,7 +49,7 @@ class FileKind(StrEnum):
     PART = "part"
 
 
-_NAME = re.compile(rf"({'|'.join(FileKind)})-[0-9a-f]{{32}}\.pkn")
+_FILE_NAME = re.compile(rf"({'|'.join(FileKind)})-[0-9a-f]{{32}}\.pkn")
 
 
 class BadFile(ValueError):
@@ -57,22 +57,22 @@ class BadFile(ValueError):
 
 
 @value_class
-class Lock:
+class LockMarks:
     """The marks by which a reader finds a file's secrets: that of the cover, then those of a pack's body."""
 
     nonce: bytes
     marks: tuple[bytes, ...]
 
     @staticmethod
-    def of(nonce: bytes, secrets: Iterable[bytes]) -> Lock:
-        return Lock(nonce, tuple(_mark(nonce, one) for one in secrets))
+    def of(nonce: bytes, secrets: Iterable[bytes]) -> LockMarks:
+        return LockMarks(nonce, tuple(_secret_mark(nonce, secret) for secret in secrets))
 
-    def cover_secret(self, secrets: Iterable[bytes]) -> bytes | None:
-        return next((one for one in secrets if _mark(self.nonce, one) == self.marks[0]), None)
+    def find_cover_secret(self, secrets: Iterable[bytes]) -> bytes | None:
+        return next((secret for secret in secrets if _secret_mark(self.nonce, secret) == self.marks[0]), None)
 
-    def body_secrets(self, secrets: Iterable[bytes]) -> list[bytes] | None:
-        held = {_mark(self.nonce, one): one for one in secrets}
-        return [held[one] for one in self.marks[1:]] if held.keys() >= set(self.marks[1:]) else None
+    def find_body_secrets(self, secrets: Iterable[bytes]) -> list[bytes] | None:
+        by_mark = {_secret_mark(self.nonce, secret): secret for secret in secrets}
+        return [by_mark[mark] for mark in self.marks[1:]] if by_mark.keys() >= set(self.marks[1:]) else None
 
 
 @value_class
@@ -90,7 +90,7 @@ class Cover:
 
 
 @value_class
-class Slot:
+class KeySlot:
     """The keys that a letter gives to one recipient."""
 
     secret: bytes
@@ -104,13 +104,13 @@ class FileSigner:
     device_record: bytes
 
 
-def kind_of(name: str) -> FileKind | None:
+def parse_file_kind(name: str) -> FileKind | None:
     """Tell a file's kind by its name; None for other programs' files and conflict copies."""
-    found = _NAME.fullmatch(name)
-    return FileKind(found[1]) if found else None
+    match = _FILE_NAME.fullmatch(name)
+    return FileKind(match[1]) if match else None
 
 
-def name_of(kind: FileKind, data: bytes) -> str:
+def make_file_name(kind: FileKind, data: bytes) -> str:
     return f"{kind}-{sha256(data).hexdigest()[:32]}.pkn"
 
 
@@ -125,24 +125,26 @@ def seal_file(
     ring_keys: Mapping[bytes, bytes] | None = None,
 ) -> bytes:
     """Write a file from 32 random bytes. A pack has `secrets`, and a letter a ring key for each recipient."""
-    ephemeral = Ed25519Key.from_seed(derive(b"ephemeral", seed))
+    ephemeral = Ed25519Key.from_seed(derive_key(b"ephemeral", seed))
     nonce, slots = ephemeral.public, b""
-    body_key = derive(b"body", nonce, cover.secret, *secrets)
+    body_key = derive_key(b"body", nonce, cover.secret, *secrets)
     if ring_keys is not None:
-        body_key = derive(b"letter", seed)
-        slots = _seal_slots(ephemeral, {to: cover.secret + body_key + key for to, key in ring_keys.items()})
-    header = join_frames([nonce, b"".join(Lock.of(nonce, (cover.secret, *secrets)).marks), slots])
+        body_key = derive_key(b"letter", seed)
+        slots = _seal_slots(
+            ephemeral, {recipient: cover.secret + body_key + key for recipient, key in ring_keys.items()}
+        )
+    header = join_frames([nonce, b"".join(LockMarks.of(nonce, (cover.secret, *secrets)).marks), slots])
     box = seal(body_key, join_frames(body), cover.author + cover.device)
     fields = write_fields(
         device=signer.device_record,
         time=cover.time,
-        heads=[CidLink(one) for one in cover.heads],
+        heads=[CidLink(head) for head in cover.heads],
         replaces=cover.replaces,
         digest=cover.digest,
     )
-    signature = signer.key.sign(_signed(kind, cover.secret, header, fields, box))
+    signature = signer.key.sign(_bytes_to_sign(kind, cover.secret, header, fields, box))
     return _MAGIC + join_frames(
-        [header, seal(derive(b"cover", nonce, cover.secret), signature + fields), box]
+        [header, seal(derive_key(b"cover", nonce, cover.secret), signature + fields), box]
     )
 
 
@@ -150,34 +152,38 @@ class SealedFile:
     """A file that is being opened. The constructor and all methods raise BadFile, and nothing else."""
 
     def __init__(self, kind: FileKind, data: bytes) -> None:
-        if not data.startswith(_MAGIC) or len(data) > FILE_BYTES:
+        if not data.startswith(_MAGIC) or len(data) > MAX_FILE_BYTES:
             raise BadFile("no file of this version")
-        with decoding():
+        with errors_as_bad_file():
             self._header, self._cover, self._box = split_frames(data, 3, start=len(_MAGIC))
             nonce, marks, slots = split_frames(self._header, 3)
         if not is_valid_public_key(nonce) or len(marks) != _MARK_BYTES * (3 if kind is FileKind.PACK else 1):
             raise BadFile("the header does not fit the kind")
         self.kind = kind
-        self.lock = Lock(nonce, tuple(split_evenly(marks, _MARK_BYTES, 3)))
+        self.lock = LockMarks(nonce, tuple(split_evenly(marks, _MARK_BYTES, 3)))
         self._slots = split_evenly(slots, _SLOT_BYTES, _MAX_SLOTS)
 
-    def open_slot(self, keys: Iterable[Ed25519Key]) -> Slot | None:
+    def open_slot(self, keys: Iterable[Ed25519Key]) -> KeySlot | None:
         for key in keys:
-            shared = derive(b"slot", self.lock.nonce, key.public, key.agree(self.lock.nonce))
+            slot_key = derive_key(b"slot", self.lock.nonce, key.public, key.agree(self.lock.nonce))
             for slot in self._slots:
                 with suppress(BadFile):
-                    given = unseal(shared, slot)
-                    return Slot(given[:CID_BYTES], given[CID_BYTES:-KEY_BYTES], given[-KEY_BYTES:])
+                    plaintext = unseal(slot_key, slot)
+                    return KeySlot(
+                        plaintext[:CID_BYTES], plaintext[CID_BYTES:-KEY_BYTES], plaintext[-KEY_BYTES:]
+                    )
         return None
 
     def open_cover(self, secret: bytes) -> Cover:
         """Verify the signature, which covers all of the file."""
-        opened = unseal(derive(b"cover", self.lock.nonce, secret), self._cover)
-        signature, said = opened[:SIGNATURE_BYTES], opened[SIGNATURE_BYTES:]
-        with decoding():
-            fields = read_fields(said)
-            author, device = read_device(fields.bytes("device", 1, CHANGE_BYTES))
-            if not verify(device, _signed(self.kind, secret, self._header, said, self._box), signature):
+        plaintext = unseal(derive_key(b"cover", self.lock.nonce, secret), self._cover)
+        signature, encoded_fields = plaintext[:SIGNATURE_BYTES], plaintext[SIGNATURE_BYTES:]
+        with errors_as_bad_file():
+            fields = read_fields(encoded_fields)
+            author, device = verify_device_record(fields.bytes("device", 1, CHANGE_BYTES))
+            if not verify(
+                device, _bytes_to_sign(self.kind, secret, self._header, encoded_fields, self._box), signature
+            ):
                 raise BadFile("the signature is wrong")
             return Cover(
                 secret,
@@ -185,16 +191,18 @@ class SealedFile:
                 device,
                 fields.integer("time", 0, TIME_MOST),
                 fields.records("heads", MAX_CHANGES),
-                fields.texts("replaces", MAX_FILE_NAMES, NAME_BYTES),
+                fields.texts("replaces", MAX_FILE_NAMES, MAX_NAME_BYTES),
                 fields.bytes("digest", 0, KEY_BYTES),
             )
 
-    def open_body(self, cover: Cover, secrets: Sequence[bytes] = (), slot: Slot | None = None) -> list[bytes]:
-        key = slot.body_key if slot else derive(b"body", self.lock.nonce, cover.secret, *secrets)
+    def open_body(
+        self, cover: Cover, secrets: Sequence[bytes] = (), slot: KeySlot | None = None
+    ) -> list[bytes]:
+        key = slot.body_key if slot else derive_key(b"body", self.lock.nonce, cover.secret, *secrets)
         return split_frames(unseal(key, self._box, cover.author + cover.device))
 
 
-def read_device(block: bytes) -> tuple[AuthorId, DeviceId]:
+def verify_device_record(block: bytes) -> tuple[AuthorId, DeviceId]:
     """Verify a `device` record. Raises ValueError."""
     record = decode_record(block)
     verify_record(record)
@@ -203,38 +211,38 @@ def read_device(block: bytes) -> tuple[AuthorId, DeviceId]:
     return record.author, record.body.device
 
 
-def derive(label: bytes, *parts: bytes) -> bytes:
+def derive_key(label: bytes, *parts: bytes) -> bytes:
     return blake2b(join_frames([label, *parts]), digest_size=KEY_BYTES, person=b"pkn mailbox key1").digest()
 
 
 def seal(key: bytes, plaintext: bytes, associated: bytes = b"") -> bytes:
-    return xchacha.encrypt(key, _ONCE, plaintext, associated)
+    return xchacha.encrypt(key, _ZERO_NONCE, plaintext, associated)
 
 
 def unseal(key: bytes, box: bytes, associated: bytes = b"") -> bytes:
-    with decoding():
-        return xchacha.decrypt(key, _ONCE, box, associated)
+    with errors_as_bad_file():
+        return xchacha.decrypt(key, _ZERO_NONCE, box, associated)
 
 
 def join_frames(frames: Iterable[bytes]) -> bytes:
     return b"".join(part for frame in frames for part in (len(frame).to_bytes(_LENGTH_BYTES), frame))
 
 
-def split_frames(data: bytes, most: int = 65_536, *, start: int = 0) -> list[bytes]:
+def split_frames(data: bytes, limit: int = 65_536, *, start: int = 0) -> list[bytes]:
     frames: list[bytes] = []
     while start < len(data):
         begin = start + _LENGTH_BYTES
         start = begin + int.from_bytes(data[start:begin])
-        if start > len(data) or len(frames) == most:
+        if start > len(data) or len(frames) == limit:
             raise BadFile("a frame is cut off, or there are too many")
         frames.append(data[begin:start])
     return frames
 
 
-def split_evenly(data: bytes, size: int, most: int) -> list[bytes]:
-    if len(data) % size or len(data) > size * most:
+def split_evenly(data: bytes, size: int, limit: int) -> list[bytes]:
+    if len(data) % size or len(data) > size * limit:
         raise BadFile("an entry is cut off, or there are too many")
-    return [data[at : at + size] for at in range(0, len(data), size)]
+    return [data[offset : offset + size] for offset in range(0, len(data), size)]
 
 
 def write_fields(**fields: Value) -> bytes:
@@ -243,11 +251,11 @@ def write_fields(**fields: Value) -> bytes:
 
 
 def read_fields(frame: bytes) -> Fields:
-    return Fields(decode(frame, most_bytes=_FIELDS_BYTES))
+    return Fields(decode(frame, most_bytes=_MAX_FIELDS_BYTES))
 
 
 @contextmanager
-def decoding() -> Iterator[None]:
+def errors_as_bad_file() -> Iterator[None]:
     """Turn the errors of all decoders into BadFile."""
     try:
         yield
@@ -255,21 +263,21 @@ def decoding() -> Iterator[None]:
         raise BadFile(str(error)) from error
 
 
-def _seal_slots(ephemeral: Ed25519Key, given: Mapping[bytes, bytes]) -> bytes:
+def _seal_slots(ephemeral: Ed25519Key, keys_by_recipient: Mapping[bytes, bytes]) -> bytes:
     # An admin can add any 32 bytes as a person.
     slots = [
-        seal(derive(b"slot", ephemeral.public, to, ephemeral.agree(to)), keys)
-        for to, keys in given.items()
-        if is_valid_public_key(to)
+        seal(derive_key(b"slot", ephemeral.public, recipient, ephemeral.agree(recipient)), keys)
+        for recipient, keys in keys_by_recipient.items()
+        if is_valid_public_key(recipient)
     ]
     spare = grant_boxes(len(slots)) - len(slots)
-    padding = shake_256(derive(b"padding", ephemeral.seed)).digest(spare * _SLOT_BYTES)
+    padding = shake_256(derive_key(b"padding", ephemeral.seed)).digest(spare * _SLOT_BYTES)
     return b"".join(sorted([*slots, *split_evenly(padding, _SLOT_BYTES, spare)]))
 
 
-def _mark(nonce: bytes, secret: bytes) -> bytes:
-    return derive(b"mark", nonce, secret)[:_MARK_BYTES]
+def _secret_mark(nonce: bytes, secret: bytes) -> bytes:
+    return derive_key(b"mark", nonce, secret)[:_MARK_BYTES]
 
 
-def _signed(kind: FileKind, secret: bytes, header: bytes, fields: bytes, box: bytes) -> bytes:
-    return _CONTEXT + derive(kind.encode(), secret, header, fields, sha256(box).digest())
+def _bytes_to_sign(kind: FileKind, secret: bytes, header: bytes, fields: bytes, box: bytes) -> bytes:
+    return _SIGNING_CONTEXT + derive_key(kind.encode(), secret, header, fields, sha256(box).digest())

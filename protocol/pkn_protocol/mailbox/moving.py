@@ -10,27 +10,36 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.team import Team
 
 
-def is_left(
-    team: Team, entries: Collection[CatalogueEntry], confirmed: Cid | None, device: DeviceId | None = None
+def is_place_abandoned(
+    team: Team,
+    entries: Collection[CatalogueEntry],
+    confirmed_move: Cid | None,
+    device: DeviceId | None = None,
 ) -> bool:
-    """Tell whether the team has moved away from a place. It was current after the move `confirmed`."""
-    if team.mailbox_move in (None, confirmed):
+    """Tell whether the team has moved away from a place. It was current after the move `confirmed_move`."""
+    if team.last_mailbox_move in (None, confirmed_move):
         return False
-    later = _later_letters(team, entries)
+    later_letters = _letters_after_move(team, entries)
     # A removed member could delete the notice, and copy later letters into the old place.
-    letters = (one.cover for one in entries if one.kind is FileKind.LETTER and one.cover)
-    was_here = any(one.device == device and one.secret in team.log and one not in later for one in letters)
-    return was_here or has_notice(team, entries) or not later
+    letters = (entry.cover for entry in entries if entry.kind is FileKind.LETTER and entry.cover)
+    was_used_before_move = any(
+        cover.device == device and cover.secret in team.log and cover not in later_letters
+        for cover in letters
+    )
+    return was_used_before_move or has_move_notice(team, entries) or not later_letters
 
 
-def is_confirmed(team: Team, entries: Collection[CatalogueEntry], confirmed: Cid | None) -> bool:
-    """Tell whether a place is that of the admin who last updated the mailbox. It was after `confirmed`."""
-    if (update := team.mailbox_update) is None or update == confirmed:
+def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirmed_update: Cid | None) -> bool:
+    """Tell whether a place is that of the admin who last updated the mailbox.
+
+    It was after `confirmed_update`.
+    """
+    if (update := team.mailbox_update) is None or update == confirmed_update:
         return True
-    return team.log[update].by in updated_devices(team, entries)
+    return team.log[update].by in devices_since_update(team, entries)
 
 
-def updated_devices(team: Team, entries: Collection[CatalogueEntry]) -> set[DeviceId]:
+def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set[DeviceId]:
     """Find the devices that have used a place since the last update."""
     log, update = team.log, team.mailbox_update
     letters = (entry.cover for entry in entries if entry.kind is FileKind.LETTER and entry.cover)
@@ -41,17 +50,17 @@ def updated_devices(team: Team, entries: Collection[CatalogueEntry]) -> set[Devi
     }
 
 
-def has_notice(team: Team, entries: Collection[CatalogueEntry]) -> bool:
-    notices = (one.cover for one in entries if one.kind is FileKind.NOTICE and one.cover)
-    return any(one.heads == (team.mailbox_move,) and one.author in team.admins for one in notices)
+def has_move_notice(team: Team, entries: Collection[CatalogueEntry]) -> bool:
+    notices = (entry.cover for entry in entries if entry.kind is FileKind.NOTICE and entry.cover)
+    return any(cover.heads == (team.last_mailbox_move,) and cover.author in team.admins for cover in notices)
 
 
-def followers(team: Team, entries: Collection[CatalogueEntry]) -> set[AuthorId]:
-    return {one.author for one in _later_letters(team, entries)}
+def members_who_followed(team: Team, entries: Collection[CatalogueEntry]) -> set[AuthorId]:
+    return {cover.author for cover in _letters_after_move(team, entries)}
 
 
-def _later_letters(team: Team, entries: Collection[CatalogueEntry]) -> list[Cover]:
-    log, move = team.log, team.mailbox_move
+def _letters_after_move(team: Team, entries: Collection[CatalogueEntry]) -> list[Cover]:
+    log, move = team.log, team.last_mailbox_move
     return [
         cover
         for entry in entries

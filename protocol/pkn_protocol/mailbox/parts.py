@@ -4,35 +4,43 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_protocol.mailbox.files import FileKind, derive, join_frames, name_of, seal, split_frames, unseal
+from pkn_protocol.mailbox.files import (
+    FileKind,
+    derive_key,
+    join_frames,
+    make_file_name,
+    seal,
+    split_frames,
+    unseal,
+)
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import chunk_count, stored_size
 
-LARGEST_BYTES = 100 * 1024 * 1024
+MAX_PAYLOAD_BYTES = 100 * 1024 * 1024
 """Larger payloads would fill the storage, and travel over connections."""
-PART_BLOCKS = 8
+BLOCKS_PER_PART = 8
 """A part stays in memory, and an upload that breaks repeats only one."""
 
 
 def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
     """Name a payload's parts. There are none if it fits into a pack, or is too large."""
     chunks = chunk_count(stored_size(payload.size, sealed=payload.key is not None))
-    if chunks == 1 or payload.size > LARGEST_BYTES:
+    if chunks == 1 or payload.size > MAX_PAYLOAD_BYTES:
         return ()
     # The manifest is the first block.
-    numbers = range(chunks // PART_BLOCKS + 1)
-    return tuple(name_of(FileKind.PART, _key(circle, payload, number)) for number in numbers)
+    numbers = range(chunks // BLOCKS_PER_PART + 1)
+    return tuple(make_file_name(FileKind.PART, _part_key(circle, payload, number)) for number in numbers)
 
 
 def seal_part(circle: str, payload: Payload, number: int, blocks: Sequence[bytes]) -> bytes:
     """Write a part. All members write the same bytes, so two at once do no harm."""
-    return seal(_key(circle, payload, number), join_frames(blocks))
+    return seal(_part_key(circle, payload, number), join_frames(blocks))
 
 
 def open_part(circle: str, payload: Payload, number: int, data: bytes) -> list[bytes]:
     """Read the blocks of a part, which the caller checks against the payload's tree. Raises BadFile."""
-    return split_frames(unseal(_key(circle, payload, number), data), PART_BLOCKS)
+    return split_frames(unseal(_part_key(circle, payload, number), data), BLOCKS_PER_PART)
 
 
-def _key(circle: str, payload: Payload, number: int) -> bytes:
-    return derive(b"part", circle.encode(), payload.key or b"", payload.cid, bytes([number]))
+def _part_key(circle: str, payload: Payload, number: int) -> bytes:
+    return derive_key(b"part", circle.encode(), payload.key or b"", payload.cid, bytes([number]))

@@ -6,17 +6,17 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, CatalogueEntry, FileStatus, is_within
-from pkn_protocol.mailbox.files import Cover, FileKind, derive
-from pkn_protocol.mailbox.shelf import File, MailboxLocalState, Shelf
+from pkn_protocol.mailbox.files import Cover, FileKind, derive_key
+from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot, SignedFile
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import is_disputed
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 
-SETTLE_MS = 5 * MINUTE_MS
+ADMIN_REMOVAL_WAIT_MS = 5 * MINUTE_MS
 """Wait before the removal of an admin is believed, so that the other side's letter can arrive."""
-LETTERS = (FileKind.LETTER, FileKind.NOTICE)
+LETTER_KINDS = (FileKind.LETTER, FileKind.NOTICE)
 
 
 class OpenLetter(Protocol):
@@ -32,7 +32,7 @@ class OpenLetter(Protocol):
 L = TypeVar("L", bound=OpenLetter)
 
 
-class Hearing(NamedTuple, Generic[L]):
+class LetterOrder(NamedTuple, Generic[L]):
     """Letters in their order. Those of one group are judged by the same log."""
 
     groups: list[list[L]]
@@ -41,186 +41,217 @@ class Hearing(NamedTuple, Generic[L]):
 
 def cover_secrets(teams: Iterable[Team]) -> set[bytes]:
     """Find the first changes and the links. A founder's two devices may each have begun the log."""
-    found: set[bytes] = set()
+    secrets: set[bytes] = set()
     for team in teams:
-        found.update(team.links, (one.id for one in team.log.changes if one.seat is None))
-    return found
+        secrets.update(team.links, (change.id for change in team.log.changes if change.seat is None))
+    return secrets
 
 
-def unopened(
+def files_to_open(
     entries: Iterable[CatalogueEntry],
     kinds: Collection[FileKind],
-    covers: Collection[bytes],
-    keys: Collection[bytes],
+    cover_keys: Collection[bytes],
+    body_keys: Collection[bytes],
     now: int,
 ) -> list[CatalogueEntry]:
     """List the new files, and those that these secrets open further than before."""
 
-    def opens(entry: CatalogueEntry) -> bool:
+    def can_open(entry: CatalogueEntry) -> bool:
         if entry.status is not FileStatus.LOCKED or entry.lock is None:
             return entry.status < FileStatus.FOREIGN
         if entry.cover is None:
-            return entry.lock.cover_secret(covers) is not None
-        is_ours = entry.kind is FileKind.PACK and entry.cover.secret in covers
-        return is_ours and entry.lock.body_secrets(keys) is not None
+            return entry.lock.find_cover_secret(cover_keys) is not None
+        is_ours = entry.kind is FileKind.PACK and entry.cover.secret in cover_keys
+        return is_ours and entry.lock.find_body_secrets(body_keys) is not None
 
-    return [one for one in entries if one.kind in kinds and one.is_readable(now) and opens(one)]
+    return [entry for entry in entries if entry.kind in kinds and entry.may_fetch(now) and can_open(entry)]
 
 
 def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int) -> list[CatalogueEntry]:
     """List the own files that are read again each day: no receipt passes between a guest and members."""
-    kinds = (*LETTERS, FileKind.KNOCK, FileKind.REFUSAL)
-    own = [one for one in entries if one.kind in kinds and one.cover and one.cover.device == device]
-    replaced = {name for one in own if one.cover for name in one.cover.replaces}
+    kinds = (*LETTER_KINDS, FileKind.KNOCK, FileKind.REFUSAL)
+    own_entries = [
+        entry for entry in entries if entry.kind in kinds and entry.cover and entry.cover.device == device
+    ]
+    replaced = {name for entry in own_entries if entry.cover for name in entry.cover.replaces}
     return [
-        one
-        for one in own
-        if one.name not in replaced and one.is_readable(now)
-        if not is_within(one.checked or one.found, DAY_MS, now)
+        entry
+        for entry in own_entries
+        if entry.name not in replaced and entry.may_fetch(now)
+        if not is_within(entry.checked or entry.found, DAY_MS, now)
     ]
 
 
-def letter_basis(teams: Iterable[Team]) -> bytes:
-    return derive(b"logs", *sorted(head for team in teams for head in team.log.heads))
+def letter_state_hash(teams: Iterable[Team]) -> bytes:
+    return derive_key(b"logs", *sorted(head for team in teams for head in team.log.heads))
 
 
-def letters_to_judge(
+def letters_to_reread(
     entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
 ) -> list[CatalogueEntry]:
     """List the open letters that may give more, now that a log has changed (rule 1)."""
-    basis = letter_basis(teams)
+    state_hash = letter_state_hash(teams)
 
     def has_more(entry: CatalogueEntry, cover: Cover) -> bool:
-        team = next((one for one in teams if cover.secret in one.log), None)
-        if team is None or not all(one in team.log for one in cover.heads):
+        team = next((candidate for candidate in teams if cover.secret in candidate.log), None)
+        if team is None or not all(head in team.log for head in cover.heads):
             return True
         return not entry.is_taken and cover.author in team.people
 
     return [
-        one
-        for one in entries
-        if one.kind in LETTERS
-        and one.status is FileStatus.OPEN
-        and one.basis != basis
-        and one.is_readable(now)
-        if one.cover and has_more(one, one.cover)
+        entry
+        for entry in entries
+        if entry.kind in LETTER_KINDS
+        and entry.status is FileStatus.OPEN
+        and entry.basis != state_hash
+        and entry.may_fetch(now)
+        if entry.cover and has_more(entry, entry.cover)
     ]
 
 
-def has_given_all(here: MailboxLocalState, cover: Cover, keys: Iterable[bytes]) -> bool:
+def is_letter_applied(local_state: MailboxLocalState, cover: Cover, keys: Iterable[bytes]) -> bool:
     """Tell, after its judgement, whether a letter's changes, keys and records were all taken."""
-    is_held = all(one in here.team.log for one in cover.heads) and set(here.team.epochs.values()).issuperset(
-        keys
-    )
-    return is_held and here.counts(cover.author, cover.device)
+    is_stored = all(head in local_state.team.log for head in cover.heads) and set(
+        local_state.team.epochs.values()
+    ).issuperset(keys)
+    return is_stored and local_state.is_member_device(cover.author, cover.device)
 
 
-def order_letters(held: ChangeLog, letters: Sequence[L], now: int) -> Hearing[L]:
+def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> LetterOrder[L]:
     """Put the doubtful letters of one log last (rule 2)."""
-    new = {one.id: one for letter in letters for one in letter.changes if one.id not in held}
-    if not new:
-        return Hearing([[one] for one in letters])
-    merged = held.extended(new.values())
+    new_changes = {
+        change.id: change for letter in letters for change in letter.changes if change.id not in stored_log
+    }
+    if not new_changes:
+        return LetterOrder([[letter] for letter in letters])
+    merged = stored_log.extended(new_changes.values())
     team = Team(merged, {})
-    removals = {one: act for one, act in merged.admin_acts(Remove) if one.id not in held}
-    if until := _settled_at(team, removals, letters, now):
-        return Hearing([], until)
-    parties = {one.author for one in removals if is_disputed(merged, one)}
-    of_thieves = merged.made_under(
-        one.id
+    removals = {change: act for change, act in merged.admin_acts(Remove) if change.id not in stored_log}
+    if until := _removal_wait_end(team, removals, letters, now):
+        return LetterOrder([], until)
+    disputing_authors = {removal.author for removal in removals if is_disputed(merged, removal)}
+    from_lost_devices = merged.made_under(
+        change.id
         for loss, act in merged.acts(Lost)
-        for one in merged.changes
-        if (one.author, one.by) == act.device and not merged.knows(loss.id, one.id)
+        for change in merged.changes
+        if (change.author, change.by) == act.device and not merged.knows(loss.id, change.id)
     )
     ordinary, disputed, stolen = [], [], []
-    for letter in sorted(letters, key=lambda one: one.cover.author not in team.people):
+    for letter in sorted(letters, key=lambda letter: letter.cover.author not in team.people):
         cover = letter.cover
         seats = _claimed_seats(merged, cover)
-        if (cover.author, cover.device) in merged.lost or (seats and seats <= of_thieves):
+        if (cover.author, cover.device) in merged.lost or (seats and seats <= from_lost_devices):
             stolen.append([letter])
-        elif cover.author in parties or all(map(merged.is_void, seats)):
+        elif cover.author in disputing_authors or all(map(merged.is_void, seats)):
             disputed.append(letter)
         else:
             ordinary.append([letter])
-    return Hearing([*ordinary, disputed, *stolen])
+    return LetterOrder([*ordinary, disputed, *stolen])
 
 
-def may_take(here: MailboxLocalState, cover: Cover) -> bool:
+def may_store_pack(local_state: MailboxLocalState, cover: Cover) -> bool:
     """Tell whether a pack's records go to the store (rule 3). Others are only searched for erased ones."""
-    return here.is_member and here.takes_part and here.counts(cover.author, cover.device)
+    return (
+        local_state.is_member
+        and local_state.is_participating
+        and local_state.is_member_device(cover.author, cover.device)
+    )
 
 
-def pack_basis(here: MailboxLocalState, cover: Cover, lacking: Collection[Cid]) -> bytes:
-    return derive(b"pack", here.basis, bytes([may_take(here, cover)]), *sorted(lacking))
+def pack_state_hash(local_state: MailboxLocalState, cover: Cover, missing: Collection[Cid]) -> bytes:
+    return derive_key(
+        b"pack", local_state.state_hash, bytes([may_store_pack(local_state, cover)]), *sorted(missing)
+    )
 
 
-def packs_to_retry(shelf: Shelf) -> list[CatalogueEntry]:
+def packs_to_retry(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
     """List the packs with records that are not held, and about which the store may now say more."""
-    here, current = shelf.here, {one.name for one in shelf.packs}
+    local_state, current = snapshot.local_state, {pack.name for pack in snapshot.packs}
     # A replaced pack is the last trace of its erased records' parts.
     packs = [
-        one
-        for one in shelf.of_kind(FileKind.PACK)
-        if one.name in current or (one.entry.status is FileStatus.OPEN and not shelf.has_taken(one))
+        pack
+        for pack in snapshot.files_of_kind(FileKind.PACK)
+        if pack.name in current
+        or (pack.entry.status is FileStatus.OPEN and not snapshot.is_fully_stored(pack))
     ]
     return [
-        one.entry
-        for one in (packs if here.is_member and here.takes_part else ())
-        if one.entry.is_readable(here.now)
-        and (lacking := shelf.lacking(one.entry))
-        and one.entry.basis != pack_basis(here, one.cover, lacking)
+        pack.entry
+        for pack in (packs if local_state.is_member and local_state.is_participating else ())
+        if pack.entry.may_fetch(local_state.now)
+        and (missing := snapshot.missing_records(pack.entry))
+        and pack.entry.basis != pack_state_hash(local_state, pack.cover, missing)
     ]
 
 
-def unread_packs(shelf: Shelf) -> list[File]:
+def unread_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
     """List the packs in which former members left records, which an admin may accept."""
     return [
-        one
-        for one in shelf.of_kind(FileKind.PACK)
-        if one.entry.status is FileStatus.OPEN and shelf.is_listed(one.name) and shelf.is_unread(one)
+        pack
+        for pack in snapshot.files_of_kind(FileKind.PACK)
+        if pack.entry.status is FileStatus.OPEN
+        and snapshot.is_listed(pack.name)
+        and snapshot.is_unread_pack(pack)
     ]
 
 
-def locked_packs(shelf: Shelf) -> list[File]:
+def locked_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
     """List the packs of former members under a key that has not reached this machine."""
-    packs = shelf.of_kind(FileKind.PACK) if shelf.here.team.has_past(shelf.here.me) else []
-    replaced = {name for one in packs for name in shelf.replaced_by(one)}
+    packs = (
+        snapshot.files_of_kind(FileKind.PACK)
+        if snapshot.local_state.team.has_past(snapshot.local_state.me)
+        else []
+    )
+    replaced = {name for pack in packs for name in snapshot.replaced_by(pack)}
     return [
-        one
-        for one in packs
-        if one.entry.status is FileStatus.LOCKED and shelf.is_unread(one) and one.name not in replaced
+        pack
+        for pack in packs
+        if pack.entry.status is FileStatus.LOCKED
+        and snapshot.is_unread_pack(pack)
+        and pack.name not in replaced
     ]
 
 
-def dropped_packs(shelf: Shelf) -> list[File]:
+def removed_device_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
     """List the packs of removed devices with records that are not held. Nobody may accept those."""
     return [
-        one
-        for one in shelf.packs
-        if shelf.here.is_removed(one.cover.author, one.cover.device) and not shelf.has_taken(one)
+        pack
+        for pack in snapshot.packs
+        if snapshot.local_state.is_removed(pack.cover.author, pack.cover.device)
+        and not snapshot.is_fully_stored(pack)
     ]
 
 
-def parts_to_fetch(shelf: Shelf) -> list[Cid]:
+def parts_to_fetch(snapshot: MailboxSnapshot) -> list[Cid]:
     """List the records whose missing payload lies whole in the mailbox."""
-    here, entries = shelf.here, shelf.entries
+    local_state, entries = snapshot.local_state, snapshot.entries
     return [
         cid
-        for cid, one in (here.held.items() if here.is_member and here.takes_part else ())
-        if one.parts and not one.is_here
-        if all(name in entries and entries[name].is_readable(here.now) for name in one.parts)
+        for cid, record in (
+            local_state.stored_records.items()
+            if local_state.is_member and local_state.is_participating
+            else ()
+        )
+        if record.parts and not record.has_payload
+        if all(name in entries and entries[name].may_fetch(local_state.now) for name in record.parts)
     ]
 
 
-def _settled_at(
+def _removal_wait_end(
     team: Team, removals: Mapping[Change, Remove], letters: Sequence[OpenLetter], now: int
 ) -> int:
     first_seen = [
-        min(one.entry.found for one in letters if removal in one.changes)
+        min(letter.entry.found for letter in letters if removal in letter.changes)
         for removal, act in removals.items()
         if act.person in team.removers
     ]
-    return max((one + SETTLE_MS for one in first_seen if is_within(one, SETTLE_MS, now)), default=0)
+    return max(
+        (
+            seen_at + ADMIN_REMOVAL_WAIT_MS
+            for seen_at in first_seen
+            if is_within(seen_at, ADMIN_REMOVAL_WAIT_MS, now)
+        ),
+        default=0,
+    )
 
 
 def _claimed_seats(merged: ChangeLog, cover: Cover) -> set[Cid]:

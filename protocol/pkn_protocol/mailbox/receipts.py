@@ -7,165 +7,219 @@ from collections.abc import Iterable
 from pkn_protocol.mailbox.bodies import Knock, MailboxReceipt, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, CatalogueEntry, FileStatus, is_within
 from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind
-from pkn_protocol.mailbox.shelf import File, Shelf
-from pkn_protocol.mailbox.writing import KEPT_MS, posted_records
+from pkn_protocol.mailbox.snapshot import MailboxSnapshot, SignedFile
+from pkn_protocol.mailbox.writing import RETENTION_MS, posted_records
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 
 
-def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, MailboxReceipt] | None:
+def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[Cover, MailboxReceipt] | None:
     """Keep one receipt for this device. It is written again each day, and when it has news."""
-    here = shelf.here
+    local_state = snapshot.local_state
     # Also while somebody is due: an admin's machine removes them only after a comparison.
-    if not here.is_member or shelf.halted_by or not (here.takes_part or here.is_leaving):
+    if (
+        not local_state.is_member
+        or snapshot.halted_by
+        or not (local_state.is_participating or local_state.is_leaving)
+    ):
         return None
-    sound = [one for one in shelf.packs if one.is_sound and one.entry.contents.records]
-    own = [(file, said) for file, said in shelf.receipts if file.cover.device == here.device]
-    named = {
+    sound_packs = [pack for pack in snapshot.packs if pack.is_sound and pack.entry.contents.records]
+    own_receipts = [
+        (file, receipt) for file, receipt in snapshot.receipts if file.cover.device == local_state.device
+    ]
+    acknowledged = {
         name
-        for file, said in shelf.receipts
-        for name in said.seen
-        if name in shelf.files and shelf.files[name].cover.author != file.cover.author
+        for file, receipt in snapshot.receipts
+        for name in receipt.seen_packs
+        if name in snapshot.files and snapshot.files[name].cover.author != file.cover.author
     }
-    others = [one for one in sound if one.cover.author != here.me]
-    new = [one.name for one in others if one.name not in named and shelf.has_taken(one)]
-    before = {name for _, said in own for name in said.seen}
-    seen = [*(one.name for one in others if one.name in before), *new][:MAX_FILE_NAMES]
-    leaves = tuple(sorted(seat.id for seat, _ in shelf.log.seats(here.me))) if here.is_leaving else ()
-    posted = {one.name for one in sound if leaves and one.cover.author == here.me}
-    last = sorted(posted.difference(named, shelf.damaged))[:MAX_FILE_NAMES]
-    damaged = sorted(name for name, one in shelf.entries.items() if one.status is FileStatus.RUINED)[
+    other_packs = [pack for pack in sound_packs if pack.cover.author != local_state.me]
+    newly_seen = [
+        pack.name for pack in other_packs if pack.name not in acknowledged and snapshot.is_fully_stored(pack)
+    ]
+    seen_before = {name for _, receipt in own_receipts for name in receipt.seen_packs}
+    seen = [*(pack.name for pack in other_packs if pack.name in seen_before), *newly_seen][:MAX_FILE_NAMES]
+    given_up_seats = (
+        tuple(sorted(seat.id for seat, _ in snapshot.log.seats(local_state.me)))
+        if local_state.is_leaving
+        else ()
+    )
+    posted = {pack.name for pack in sound_packs if given_up_seats and pack.cover.author == local_state.me}
+    last_packs = sorted(posted.difference(acknowledged, snapshot.reported_damaged))[:MAX_FILE_NAMES]
+    damaged = sorted(name for name, entry in snapshot.entries.items() if entry.status is FileStatus.RUINED)[
         :MAX_FILE_NAMES
     ]
-    if len(own) == 1:
-        [(file, said)] = own
+    if len(own_receipts) == 1:
+        [(file, previous)] = own_receipts
         # A leaver's daily receipt would begin the admin's wait anew.
-        is_good = file.name not in shelf.damaged and (leaves or is_within(file.cover.time, DAY_MS, here.now))
-        names_all = before >= set(seen) and set(said.damaged) >= set(damaged) and set(said.last) >= set(last)
-        if is_good and names_all and (said.refused, said.leaves, said.agent) == (here.refused, leaves, agent):
+        is_fresh = file.name not in snapshot.reported_damaged and (
+            given_up_seats or is_within(file.cover.time, DAY_MS, local_state.now)
+        )
+        is_complete = (
+            seen_before >= set(seen)
+            and set(previous.damaged_files) >= set(damaged)
+            and set(previous.last_packs) >= set(last_packs)
+        )
+        if (
+            is_fresh
+            and is_complete
+            and (previous.refused_removers, previous.given_up_seats, previous.agent)
+            == (local_state.refused_removers, given_up_seats, agent)
+        ):
             return None
-    replaces = tuple(one.name for one in shelf.own(FileKind.RECEIPT))[-MAX_FILE_NAMES:]
-    receipt = MailboxReceipt(tuple(seen), here.refused, leaves, tuple(last), tuple(damaged), agent)
-    return here.make_cover(replaces), receipt
+    replaces = tuple(file.name for file in snapshot.own_files(FileKind.RECEIPT))[-MAX_FILE_NAMES:]
+    receipt = MailboxReceipt(
+        tuple(seen), local_state.refused_removers, given_up_seats, tuple(last_packs), tuple(damaged), agent
+    )
+    return local_state.make_cover(replaces), receipt
 
 
-def witnesses(shelf: Shelf) -> list[File]:
+def other_members_files(snapshot: MailboxSnapshot) -> list[SignedFile]:
     """List the sound files of other people."""
-    return [one for one in shelf.files.values() if one.is_sound and one.cover.author != shelf.here.me]
+    return [
+        file
+        for file in snapshot.files.values()
+        if file.is_sound and file.cover.author != snapshot.local_state.me
+    ]
 
 
-def last_heard(files: Iterable[File]) -> dict[tuple[AuthorId, DeviceId], int]:
+def last_heard_times(files: Iterable[SignedFile]) -> dict[tuple[AuthorId, DeviceId], int]:
     """Find each signer's latest time. A file dated ahead counts from the moment at which it was found."""
     times = sorted(
-        (min(one.cover.time, one.entry.found), one.cover.author, one.cover.device) for one in files
+        (min(file.cover.time, file.entry.found), file.cover.author, file.cover.device) for file in files
     )
     return {(author, device): time for time, author, device in times}
 
 
-def agents(shelf: Shelf) -> dict[DeviceId, str]:
+def agents_by_device(snapshot: MailboxSnapshot) -> dict[DeviceId, str]:
     """Find the program that wrote each device's latest receipt."""
-    receipts = sorted(shelf.receipts, key=lambda one: one[0].cover.time)
-    return {file.cover.device: said.agent for file, said in receipts if said.agent}
+    receipts = sorted(snapshot.receipts, key=lambda pair: pair[0].cover.time)
+    return {file.cover.device: receipt.agent for file, receipt in receipts if receipt.agent}
 
 
-def comparisons(shelf: Shelf) -> dict[tuple[AuthorId, DeviceId], int]:
+def log_comparison_times(snapshot: MailboxSnapshot) -> dict[tuple[AuthorId, DeviceId], int]:
     """Find the times at which other members' devices had no change that this machine lacks."""
-    files = [one for one in witnesses(shelf) if one.entry.kind is not FileKind.NOTICE]
-    ahead = {one.cover.device for one in files if not shelf.knows_heads(one)}
-    return last_heard(one for one in files if one.cover.device not in ahead)
+    files = [file for file in other_members_files(snapshot) if file.entry.kind is not FileKind.NOTICE]
+    devices_ahead = {file.cover.device for file in files if not snapshot.knows_heads(file)}
+    return last_heard_times(file for file in files if file.cover.device not in devices_ahead)
 
 
-def stored_records(shelf: Shelf) -> set[Cid]:
+def own_posted_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the user's records that lie in the mailbox with their payloads."""
-    held, packs = shelf.here.held, [one for one in shelf.packs if one.is_sound and shelf.is_listed(one.name)]
+    records, packs = (
+        snapshot.local_state.stored_records,
+        [pack for pack in snapshot.packs if pack.is_sound and snapshot.is_listed(pack.name)],
+    )
     return {
         cid
-        for cid in posted_records(shelf, packs)
-        if held[cid].is_own and held[cid].is_here is not False and held[cid].parts != ()
-        if all(map(shelf.is_listed, held[cid].parts or ()))
+        for cid in posted_records(snapshot, packs)
+        if records[cid].is_own and records[cid].has_payload is not False and records[cid].parts != ()
+        if all(map(snapshot.is_listed, records[cid].parts or ()))
     }
 
 
-def delivered_records(shelf: Shelf) -> set[Cid]:
+def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the user's records that another person has taken or posted, with their payloads."""
-    me, held = shelf.here.me, shelf.here.held
-    seen = {name for file, said in shelf.receipts if file.cover.author != me for name in said.seen}
+    me, records = snapshot.local_state.me, snapshot.local_state.stored_records
+    seen = {
+        name for file, receipt in snapshot.receipts if file.cover.author != me for name in receipt.seen_packs
+    }
     packs = [
-        one
-        for one in shelf.of_kind(FileKind.PACK)
-        if one.name in seen or (one.is_sound and one.cover.author != me)
+        pack
+        for pack in snapshot.files_of_kind(FileKind.PACK)
+        if pack.name in seen or (pack.is_sound and pack.cover.author != me)
     ]
-    filled = frozenset[Cid]().union(*(one.entry.contents.filled for one in packs))
+    with_payload = frozenset[Cid]().union(*(pack.entry.contents.with_payload for pack in packs))
     return {
         cid
-        for cid in posted_records(shelf, packs)
-        if (one := held[cid]).is_own
-        if one.is_here is None or cid in filled or (one.parts and all(map(shelf.is_listed, one.parts)))
+        for cid in posted_records(snapshot, packs)
+        if (record := records[cid]).is_own
+        if record.has_payload is None
+        or cid in with_payload
+        or (record.parts and all(map(snapshot.is_listed, record.parts)))
     }
 
 
-def refusing_members(shelf: Shelf) -> dict[AuthorId, bool]:
+def refusing_members(snapshot: MailboxSnapshot) -> dict[AuthorId, bool]:
     """Tell of each other person whether their latest receipt refuses the user's removals."""
-    me, files = shelf.here.me, sorted(shelf.current(FileKind.RECEIPT), key=lambda one: one.cover.time)
+    me, files = (
+        snapshot.local_state.me,
+        sorted(snapshot.current_files(FileKind.RECEIPT), key=lambda file: file.cover.time),
+    )
     # A void receipt counts too: its signer may be the one whom the user has removed.
     return {
-        one.cover.author: me in one.entry.message.refused
-        for one in files
-        if isinstance(one.entry.message, MailboxReceipt)
-        and one.cover.author != me
-        and shelf.log.all_seats(one.cover.author)
+        file.cover.author: me in file.entry.message.refused_removers
+        for file in files
+        if isinstance(file.entry.message, MailboxReceipt)
+        and file.cover.author != me
+        and snapshot.log.all_seats(file.cover.author)
     }
 
 
-def leavers(shelf: Shelf) -> list[AuthorId]:
+def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
     """List the members whom this admin lets leave now. Their last packs get a day to arrive."""
-    here = shelf.here
-    if not _admits(shelf):
+    local_state = snapshot.local_state
+    if not _can_act_as_admin(snapshot):
         return []
-    asking = [(file, said) for file, said in shelf.receipts if said.leaves]
-    taken = [one for one in shelf.of_kind(FileKind.PACK) if asking and one.is_sound and shelf.has_taken(one)]
-    names = {name for one in taken for name in (one.name, *one.cover.replaces)}
+    leave_requests = [(file, receipt) for file, receipt in snapshot.receipts if receipt.given_up_seats]
+    stored_packs = [
+        pack
+        for pack in snapshot.files_of_kind(FileKind.PACK)
+        if leave_requests and pack.is_sound and snapshot.is_fully_stored(pack)
+    ]
+    names = {name for pack in stored_packs for name in (pack.name, *pack.cover.replaces)}
     return sorted(
         {
             file.cover.author
-            for file, said in asking
-            if file.cover.author not in here.team.admins
-            and all(seat.id in said.leaves for seat, _ in shelf.log.seats(file.cover.author))
-            and (names.issuperset(said.last) or not is_within(file.entry.found, DAY_MS, here.now))
+            for file, receipt in leave_requests
+            if file.cover.author not in local_state.team.admins
+            and all(seat.id in receipt.given_up_seats for seat, _ in snapshot.log.seats(file.cover.author))
+            and (
+                names.issuperset(receipt.last_packs)
+                or not is_within(file.entry.found, DAY_MS, local_state.now)
+            )
         }
     )
 
 
-def open_knocks(shelf: Shelf) -> list[tuple[str, Cover, Knock]]:
+def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock]]:
     """List the knocks that this admin has yet to answer."""
-    here, entries = shelf.here, shelf.entries.values() if _admits(shelf) else ()
+    local_state, entries = (
+        snapshot.local_state,
+        snapshot.entries.values() if _can_act_as_admin(snapshot) else (),
+    )
     refused = {
-        one.message.knock
-        for one in entries
-        if isinstance(one.message, Refusal) and one.cover and one.cover.author in here.team.admins
+        entry.message.knock
+        for entry in entries
+        if isinstance(entry.message, Refusal)
+        and entry.cover
+        and entry.cover.author in local_state.team.admins
     }
     return [
-        (one.name, cover, one.message)
-        for one in entries
-        if isinstance(one.message, Knock) and (cover := one.cover) and one.name not in refused
-        if cover.secret in here.team.links and not here.is_removed(cover.author, cover.device)
-        if cover.author not in here.team.people or cover.device not in here.devices.get(cover.author, ())
+        (entry.name, cover, entry.message)
+        for entry in entries
+        if isinstance(entry.message, Knock) and (cover := entry.cover) and entry.name not in refused
+        if cover.secret in local_state.team.links and not local_state.is_removed(cover.author, cover.device)
+        if cover.author not in local_state.team.people
+        or cover.device not in local_state.devices.get(cover.author, ())
     ]
 
 
-def is_late(team: Team, link: bytes, now: int) -> bool:
+def is_recently_expired(team: Team, link: bytes, now: int) -> bool:
     """Tell whether a link has merely expired, so that its knocks wait for an admin's command."""
-    until, is_suspended = team.links.get(link, (0, True))
-    return not is_suspended and is_within(until, KEPT_MS, now)
+    expires_at, is_suspended = team.links.get(link, (0, True))
+    return not is_suspended and is_within(expires_at, RETENTION_MS, now)
 
 
 def own_knocks(entries: Iterable[CatalogueEntry], link: bytes, device: DeviceId) -> set[str]:
     """Name a guest's knocks. A guest without any knocks again."""
     return {
-        one.name
-        for one in entries
-        if one.kind is FileKind.KNOCK and one.cover and (one.cover.secret, one.cover.device) == (link, device)
+        entry.name
+        for entry in entries
+        if entry.kind is FileKind.KNOCK
+        and entry.cover
+        and (entry.cover.secret, entry.cover.device) == (link, device)
     }
 
 
@@ -182,10 +236,14 @@ def has_lost_letter(
         cover = entry.cover
         if entry.kind is not FileKind.LETTER or cover is None or cover.device != device:
             return False
-        return any(one == removal or (one in log and log.knows(one, removal)) for one in cover.heads)
+        return any(head == removal or (head in log and log.knows(head, removal)) for head in cover.heads)
 
     return any(map(has_removal, lost)) and not any(map(has_removal, listed))
 
 
-def _admits(shelf: Shelf) -> bool:
-    return shelf.may_write and shelf.here.takes_part and shelf.here.me in shelf.here.team.admins
+def _can_act_as_admin(snapshot: MailboxSnapshot) -> bool:
+    return (
+        snapshot.may_write
+        and snapshot.local_state.is_participating
+        and snapshot.local_state.me in snapshot.local_state.team.admins
+    )

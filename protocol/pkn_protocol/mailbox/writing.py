@@ -8,25 +8,25 @@ from dataclasses import field, replace
 from typing import TypeVar
 
 from pkn_protocol.mailbox.catalogue import DAY_MS, CatalogueEntry, FileStatus, is_within
-from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive
-from pkn_protocol.mailbox.shelf import File, MailboxLocalState, Shelf
+from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive_key
+from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot, SignedFile
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Lost
 from pkn_protocol.values import value_class
 
 T = TypeVar("T")
 
-KEPT_MS = 30 * DAY_MS
+RETENTION_MS = 30 * DAY_MS
 """Time for which a file waits for the machines that may need it. It outlasts a holiday."""
-UNREAD_MS = 90 * DAY_MS
+UNREAD_RETENTION_MS = 90 * DAY_MS
 """The same for work that may have no other copy: in a former member's pack, or in a place that was left."""
-TURN_MS = 10_000
+DELAY_PER_MEMBER_MS = 10_000
 """For each member: the longest wait before work that any member could do."""
-PACK_BYTES = 4 * 1024 * 1024
+FULL_PACK_BYTES = 4 * 1024 * 1024
 """Size of a full pack. One erasure makes each member fetch so much again."""
-MERGED = 16
+PACKS_PER_MERGE = 16
 """So many packs of one epoch and size become one."""
-_SIZES = (64 * 1024, 512 * 1024)
+_MERGE_SIZE_LIMITS = (64 * 1024, 512 * 1024)
 """Limits of the sizes that are merged. So a record is written at most three times."""
 _MAX_DEVICES_PER_PERSON = 16
 """Of one person, who must not be able to make all letters too large."""
@@ -49,182 +49,230 @@ class PackPlan:
     epoch: bytes
     records: tuple[Cid, ...]
     replaces: tuple[str, ...] = ()
-    gone: Mapping[Cid, Cid] = field(default_factory=dict)
+    erasures: Mapping[Cid, Cid] = field(default_factory=dict)
 
 
 @value_class
-class Posting:
-    """The packs to write now, and the records whose parts to write. If it `waits`, more is due in turn."""
+class PostingPlan:
+    """The packs to write now, and the records whose parts to write.
+
+    If it `has_deferred_work`, more is due in turn.
+    """
 
     packs: Sequence[PackPlan] = ()
     parts: Sequence[Cid] = ()
-    waits: bool = False
+    has_deferred_work: bool = False
 
 
-class Turn:
+class TurnTimer:
     """A random wait before shared work, so that the members seldom do it twice."""
 
     def __init__(self) -> None:
-        self._since, self._span = 0, 0
+        self._started_at, self._delay = 0, 0
 
-    def wait(self, now: int, span: int) -> None:
-        self._since, self._span = now, span
+    def start(self, now: int, delay: int) -> None:
+        self._started_at, self._delay = now, delay
 
-    def has_come(self, now: int) -> bool:
-        return bool(self._since) and not is_within(self._since, self._span, now)
+    def is_due(self, now: int) -> bool:
+        return bool(self._started_at) and not is_within(self._started_at, self._delay, now)
 
-    def follow(self, now: int, *, waits: bool, members: int, random: float) -> int | None:
+    def schedule(self, now: int, *, has_deferred_work: bool, members: int, random: float) -> int | None:
         """Note whether work waits after the round that began at `now`, and return the time of its turn."""
-        if self.has_come(now):
-            self._since = 0
-        if waits and not self._since:
-            self.wait(now, int(random * members * TURN_MS))
-        return self._since + self._span if waits else None
+        if self.is_due(now):
+            self._started_at = 0
+        if has_deferred_work and not self._started_at:
+            self.start(now, int(random * members * DELAY_PER_MEMBER_MS))
+        return self._started_at + self._delay if has_deferred_work else None
 
 
-def plan_letters(shelf: Shelf) -> list[LetterPlan]:
+def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     """Keep one letter for this device, and a notice for each person whom it removed lately (rule 4)."""
-    here, team = shelf.here, shelf.here.team
+    local_state, team = snapshot.local_state, snapshot.local_state.team
     # Members delete the letter of a machine that is out after a month, and it must not come back.
-    if here.due or not (here.is_member or _is_recent(here, team.log.heads)):
+    if local_state.due_for_removal or not (
+        local_state.is_member or _has_recent_change(local_state, team.log.heads)
+    ):
         return []
     keys: dict[bytes, Sequence[bytes]] = {}
-    for person in sorted(team.people | {here.me}):
-        gives = here.is_member and person not in here.without_keys
-        keys |= dict.fromkeys(_recipients(here, person), sorted(team.readable_by(person)) if gives else [])
-    records = here.records if here.is_member else ()
-    digest = derive(b"digest", *sorted(team.log.heads), *records, *(to + b"".join(keys[to]) for to in keys))
+    for person in sorted(team.people | {local_state.me}):
+        gets_keys = local_state.is_member and person not in local_state.without_keys
+        keys |= dict.fromkeys(
+            _recipient_keys(local_state, person), sorted(team.readable_by(person)) if gets_keys else []
+        )
+    records = local_state.letter_records if local_state.is_member else ()
+    digest = derive_key(
+        b"digest",
+        *sorted(team.log.heads),
+        *records,
+        *(recipient + b"".join(keys[recipient]) for recipient in keys),
+    )
     plans = []
-    current = [one for one in shelf.current(FileKind.LETTER) if one.cover.device == here.device]
-    if [one.cover.digest for one in current] != [digest] or current[0].name in shelf.damaged:
-        own = sorted(shelf.own(FileKind.LETTER), key=lambda one: one.entry.found)[-MAX_FILE_NAMES:]
-        cover = here.make_cover(tuple(one.name for one in own), digest=digest)
+    current = [
+        letter
+        for letter in snapshot.current_files(FileKind.LETTER)
+        if letter.cover.device == local_state.device
+    ]
+    if [letter.cover.digest for letter in current] != [digest] or current[
+        0
+    ].name in snapshot.reported_damaged:
+        own_letters = sorted(snapshot.own_files(FileKind.LETTER), key=lambda letter: letter.entry.found)[
+            -MAX_FILE_NAMES:
+        ]
+        cover = local_state.make_cover(tuple(letter.name for letter in own_letters), digest=digest)
         plans.append(LetterPlan(FileKind.LETTER, cover, keys, records))
-    written = {one.cover.digest for one in shelf.own(FileKind.NOTICE)}
-    for person in sorted(team.former) if here.is_member else ():
+    written_digests = {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
+    for person in sorted(team.former) if local_state.is_member else ():
         heads = team.log.heads_for(person)
-        if _is_recent(here, [one for one in heads if team.log[one].author == here.me]):
-            digest = derive(b"digest", person, *sorted(heads))
-            if digest not in written:
-                cover = here.make_cover(heads=heads, digest=digest)
-                plans.append(LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(_recipients(here, person), ())))
+        if _has_recent_change(
+            local_state, [head for head in heads if team.log[head].author == local_state.me]
+        ):
+            digest = derive_key(b"digest", person, *sorted(heads))
+            if digest not in written_digests:
+                cover = local_state.make_cover(heads=heads, digest=digest)
+                plans.append(
+                    LetterPlan(
+                        FileKind.NOTICE, cover, dict.fromkeys(_recipient_keys(local_state, person), ())
+                    )
+                )
     return plans
 
 
-def plan_move_notices(shelf: Shelf) -> list[LetterPlan]:
+def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     """Keep an admin's notices in a place that the team has left. Only present members can open them."""
-    here, log, move = shelf.here, shelf.log, shelf.here.team.mailbox_move
-    if move is None or not here.is_member or here.me not in here.team.admins:
+    local_state, log, move = snapshot.local_state, snapshot.log, snapshot.local_state.team.last_mailbox_move
+    if move is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
-    people = here.team.people
-    earlier = {one for one in people for seat, _ in log.seats(one) if log.knows(move, seat.id)}
-    guests = {one.cover.author for one in shelf.entries.values() if one.cover}
-    guests.update(one for one in people for seat, _ in log.all_seats(one) if not log.knows(seat.id, move))
+    people = local_state.team.people
+    members_at_move = {
+        person for person in people for seat, _ in log.seats(person) if log.knows(move, seat.id)
+    }
+    guests = {entry.cover.author for entry in snapshot.entries.values() if entry.cover}
+    guests.update(
+        person for person in people for seat, _ in log.all_seats(person) if not log.knows(seat.id, move)
+    )
     # A lost device may have made them believe that they are out.
-    misled = people if any(not log.knows(move, one.id) for one, _ in log.acts(Lost)) else set()
-    plans, written = [], {one.cover.digest for one in shelf.own(FileKind.NOTICE)}
-    for readers, heads in ((earlier, {move}), ((guests - earlier | misled) & people, {move, *log.heads})):
-        keys = [key for person in sorted(readers) for key in _recipients(here, person)]
-        if keys and (digest := derive(b"digest", *sorted(heads), *keys)) not in written:
-            cover = here.make_cover(heads=heads, digest=digest)
+    misled = people if any(not log.knows(move, loss.id) for loss, _ in log.acts(Lost)) else set()
+    plans, written_digests = [], {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
+    for readers, heads in (
+        (members_at_move, {move}),
+        ((guests - members_at_move | misled) & people, {move, *log.heads}),
+    ):
+        keys = [key for person in sorted(readers) for key in _recipient_keys(local_state, person)]
+        if keys and (digest := derive_key(b"digest", *sorted(heads), *keys)) not in written_digests:
+            cover = local_state.make_cover(heads=heads, digest=digest)
             plans.append(LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(keys, ())))
     return plans
 
 
-def plan_update_notice(shelf: Shelf) -> list[LetterPlan]:
+def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     """Keep an admin's notice in a place that she has left without a move, so that members check theirs."""
-    here, update = shelf.here, shelf.here.team.mailbox_update
-    if update is None or not here.is_member or here.me not in here.team.admins:
+    local_state, update = snapshot.local_state, snapshot.local_state.team.mailbox_update
+    if update is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
-    keys = [key for person in sorted(here.team.people) for key in _recipients(here, person)]
-    if (digest := derive(b"digest", update, *keys)) in {
-        file.cover.digest for file in shelf.own(FileKind.NOTICE)
+    keys = [key for person in sorted(local_state.team.people) for key in _recipient_keys(local_state, person)]
+    if (digest := derive_key(b"digest", update, *keys)) in {
+        file.cover.digest for file in snapshot.own_files(FileKind.NOTICE)
     }:
         return []
-    return [LetterPlan(FileKind.NOTICE, here.make_cover(digest=digest), dict.fromkeys(keys, ()))]
+    return [LetterPlan(FileKind.NOTICE, local_state.make_cover(digest=digest), dict.fromkeys(keys, ()))]
 
 
-def plan_posting(shelf: Shelf, *, has_turn: bool, limit: int | None = None) -> Posting:
+def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None = None) -> PostingPlan:
     """Post the records that no sound pack has, and replace packs (rules 6 to 8).
 
     `limit` is the size of a full pack, if the storage has refused a larger one.
     """
-    here, held = shelf.here, shelf.here.held
-    if not shelf.may_write or here.team.writing_tag is None:
-        return Posting()
-    wanted = _postable(shelf)
-    may_replace = here.takes_part and not here.is_paused
-    standing = [one for one in shelf.packs if one.is_sound and (may_replace or one.name not in shelf.damaged)]
-    unposted = wanted - posted_records(shelf, standing)
-    replacements = list(_replacements(shelf, limit)) if may_replace else []
-    parts = sorted(
-        one for one in wanted if held[one].is_here and any(map(shelf.needs_part, held[one].parts or ()))
-    )
-    waits = False
-    if not has_turn:
-        waits = bool(unposted or replacements or parts)
-        parts = [one for one in parts if held[one].is_own]
-        own = {one for one in unposted if held[one].is_own}
-        # An own record may be an erasure or a removal. Its consequences must be out before the lid closes.
-        void = [one.entry.contents.records for one in shelf.packs if own and not one.is_sound]
-        unposted, replacements = unposted & own.union(*void), replacements if own else []
-    for at, plan in enumerate(replacements):
-        if limit and sum(shelf.entries[name].size for name in plan.replaces) > limit:
-            unposted |= held.keys() & plan.records
-            replacements[at] = replace(plan, records=tuple(one for one in plan.records if one not in held))
-    by_epoch = defaultdict(list)
-    unposted = unposted.difference(*(one.records for one in replacements))
-    for cid in filter(unposted.__contains__, held):
-        by_epoch[held[cid].epoch].append(cid)
-    fresh = [
-        PackPlan(epoch, tuple(some))
-        for epoch, records in by_epoch.items()
-        for some in _in_packs(records, lambda one: held[one].size, limit)
+    local_state, stored = snapshot.local_state, snapshot.local_state.stored_records
+    if not snapshot.may_write or local_state.team.writing_tag is None:
+        return PostingPlan()
+    postable = _postable_records(snapshot)
+    may_replace = local_state.is_participating and not local_state.is_paused
+    valid_packs = [
+        pack
+        for pack in snapshot.packs
+        if pack.is_sound and (may_replace or pack.name not in snapshot.reported_damaged)
     ]
-    return Posting([*fresh, *replacements], parts, waits)
+    unposted = postable - posted_records(snapshot, valid_packs)
+    replacements = list(_plan_replacements(snapshot, limit)) if may_replace else []
+    parts = sorted(
+        cid
+        for cid in postable
+        if stored[cid].has_payload and any(map(snapshot.needs_part, stored[cid].parts or ()))
+    )
+    has_deferred_work = False
+    if not has_turn:
+        has_deferred_work = bool(unposted or replacements or parts)
+        parts = [cid for cid in parts if stored[cid].is_own]
+        own_unposted = {cid for cid in unposted if stored[cid].is_own}
+        # An own record may be an erasure or a removal. Its consequences must be out before the lid closes.
+        in_void_packs = [
+            pack.entry.contents.records for pack in snapshot.packs if own_unposted and not pack.is_sound
+        ]
+        unposted, replacements = (
+            unposted & own_unposted.union(*in_void_packs),
+            replacements if own_unposted else [],
+        )
+    for index, plan in enumerate(replacements):
+        if limit and sum(snapshot.entries[name].size for name in plan.replaces) > limit:
+            unposted |= stored.keys() & plan.records
+            replacements[index] = replace(
+                plan, records=tuple(cid for cid in plan.records if cid not in stored)
+            )
+    by_epoch = defaultdict(list)
+    unposted = unposted.difference(*(plan.records for plan in replacements))
+    for cid in filter(unposted.__contains__, stored):
+        by_epoch[stored[cid].epoch].append(cid)
+    new_packs = [
+        PackPlan(epoch, tuple(group))
+        for epoch, records in by_epoch.items()
+        for group in _group_by_size(records, lambda cid: stored[cid].size, limit)
+    ]
+    return PostingPlan([*new_packs, *replacements], parts, has_deferred_work)
 
 
-def posted_records(shelf: Shelf, packs: Iterable[File]) -> set[Cid]:
+def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> set[Cid]:
     """Find the held records to which this machine has nothing to add in some packs."""
-    held, found = shelf.here.held, set()
+    stored, posted = snapshot.local_state.stored_records, set()
     for pack in packs:
         contents = pack.entry.contents
         for cid in contents.records:
-            one = held.get(cid)
+            record = stored.get(cid)
             if (
-                one
-                and one.epoch == contents.epoch
-                and (cid in contents.filled or not one.is_here or one.parts is not None)
+                record
+                and record.epoch == contents.epoch
+                and (cid in contents.with_payload or not record.has_payload or record.parts is not None)
             ):
-                found.add(cid)
-    return found
+                posted.add(cid)
+    return posted
 
 
-def mark_void(shelf: Shelf) -> list[CatalogueEntry]:
+def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
     """Start or stop the clock of the files that have become void or sound."""
     return [
-        replace(one.entry, void_since=0 if one.is_sound else shelf.here.now)
-        for one in shelf.files.values()
-        if one.is_sound == bool(one.entry.void_since)
+        replace(file.entry, void_since=0 if file.is_sound else snapshot.local_state.now)
+        for file in snapshot.files.values()
+        if file.is_sound == bool(file.entry.void_since)
     ]
 
 
-def plan_deletions(shelf: Shelf) -> list[str]:
+def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
     """List the files that nobody needs any more, parts first (rule 10)."""
-    here, due = shelf.here, set[str]()
-    if not (shelf.may_write and here.takes_part):
+    local_state, to_delete = snapshot.local_state, set[str]()
+    if not (snapshot.may_write and local_state.is_participating):
         return []
     ruined = {
         name
-        for name, one in shelf.entries.items()
-        if (one.kind, one.status) == (FileKind.PACK, FileStatus.RUINED)
+        for name, entry in snapshot.entries.items()
+        if (entry.kind, entry.status) == (FileKind.PACK, FileStatus.RUINED)
     }
-    for file in shelf.files.values():
-        entry, is_own = file.entry, file.cover.device == here.device
-        is_old = here.now - entry.found >= KEPT_MS
+    for file in snapshot.files.values():
+        entry, is_own = file.entry, file.cover.device == local_state.device
+        is_old = local_state.now - entry.found >= RETENTION_MS
         if not file.is_sound:
-            if _void_for(shelf, file) >= (UNREAD_MS if shelf.is_unread(file) else KEPT_MS):
-                due.add(file.name)
+            if _void_duration(snapshot, file) >= (
+                UNREAD_RETENTION_MS if snapshot.is_unread_pack(file) else RETENTION_MS
+            ):
+                to_delete.add(file.name)
         # The key of an own pack can be lost in a restore. Then no erasure would ever reach that pack.
         elif (
             is_own
@@ -234,112 +282,146 @@ def plan_deletions(shelf: Shelf) -> list[str]:
                 or (entry.kind, entry.status) == (FileKind.PACK, FileStatus.LOCKED)
             )
         ):
-            due.add(file.name)
+            to_delete.add(file.name)
         # A sync client may carry the writer's deletion before the upload.
         elif not is_own or is_old or entry.kind is FileKind.RECEIPT:
-            due.update(shelf.replaced_by(file))
+            to_delete.update(snapshot.replaced_by(file))
             if entry.kind is FileKind.PACK and not entry.missing_since:
-                due.update(ruined.intersection(file.cover.replaces))
-    for entry in shelf.entries.values():
-        if entry.cover and (link := here.team.links.get(entry.cover.secret)):
-            is_answered = entry.kind is FileKind.KNOCK and entry.cover.device == here.device
-            if is_answered or here.now - max(entry.found, link[0]) >= KEPT_MS:
-                due.add(entry.name)
+                to_delete.update(ruined.intersection(file.cover.replaces))
+    for entry in snapshot.entries.values():
+        if entry.cover and (link := local_state.team.links.get(entry.cover.secret)):
+            is_answered = entry.kind is FileKind.KNOCK and entry.cover.device == local_state.device
+            if is_answered or local_state.now - max(entry.found, link[0]) >= RETENTION_MS:
+                to_delete.add(entry.name)
     parts = {
-        name for one in shelf.files.values() if not here.is_paused for name in one.entry.contents.erased_parts
+        name
+        for file in snapshot.files.values()
+        if not local_state.is_paused
+        for name in file.entry.contents.erased_parts
     }
     if parts:
-        parts.difference_update(*(one.parts for one in here.held.values() if one.parts))
-    return list(filter(shelf.is_listed, [*sorted(parts), *sorted(due)]))
+        parts.difference_update(
+            *(record.parts for record in local_state.stored_records.values() if record.parts)
+        )
+    return list(filter(snapshot.is_listed, [*sorted(parts), *sorted(to_delete)]))
 
 
-def _void_for(shelf: Shelf, file: File) -> int:
-    return file.entry.void_since and shelf.here.now - file.entry.void_since
+def _void_duration(snapshot: MailboxSnapshot, file: SignedFile) -> int:
+    return file.entry.void_since and snapshot.local_state.now - file.entry.void_since
 
 
-def _postable(shelf: Shelf) -> set[Cid]:
+def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the held records, without those that others have erased (rule 8)."""
-    here, log = shelf.here, shelf.log
+    local_state, log = snapshot.local_state, snapshot.log
     # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
     hidden = {
         cid
-        for pack in shelf.of_kind(FileKind.PACK)
-        for cid, key in (pack.entry.contents.gone.items() if pack.is_sound else ())
-        if cid in here.held
-        if is_within(pack.entry.found, DAY_MS, here.now) or (key in log and not log.may_read(here.me, key))
+        for pack in snapshot.files_of_kind(FileKind.PACK)
+        for cid, key in (pack.entry.contents.named_erasures.items() if pack.is_sound else ())
+        if cid in local_state.stored_records
+        if is_within(pack.entry.found, DAY_MS, local_state.now)
+        or (key in log and not log.may_read(local_state.me, key))
     }
-    return {cid for cid, one in here.held.items() if here.takes_part or one.is_own} - hidden
+    return {
+        cid
+        for cid, record in local_state.stored_records.items()
+        if local_state.is_participating or record.is_own
+    } - hidden
 
 
-def _replacements(shelf: Shelf, limit: int | None) -> Iterator[PackPlan]:
+def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator[PackPlan]:
     spoiled, small = defaultdict(list), defaultdict(list)
-    packs = sorted(shelf.packs, key=lambda one: (one.cover.time, one.name))
-    copies = set(_copies((one for one in packs if one.name not in shelf.damaged), shelf.here.now))
+    packs = sorted(snapshot.packs, key=lambda pack: (pack.cover.time, pack.name))
+    duplicates = set(
+        _find_duplicate_packs(
+            (pack for pack in packs if pack.name not in snapshot.reported_damaged), snapshot.local_state.now
+        )
+    )
     for pack in packs:
         contents = pack.entry.contents
-        if not pack.entry.is_readable(shelf.here.now) or contents.epoch not in shelf.here.team.epochs:
+        if (
+            not pack.entry.may_fetch(snapshot.local_state.now)
+            or contents.epoch not in snapshot.local_state.team.epochs
+        ):
             continue
-        if shelf.is_unread(pack) and _void_for(shelf, pack) < KEPT_MS:
+        if snapshot.is_unread_pack(pack) and _void_duration(snapshot, pack) < RETENTION_MS:
             continue
-        is_asked_for = pack.is_sound and pack.name in shelf.damaged
-        if is_asked_for or any(one not in shelf.here.held for one in contents.erased):
+        is_reported_damaged = pack.is_sound and pack.name in snapshot.reported_damaged
+        if is_reported_damaged or any(
+            cid not in snapshot.local_state.stored_records for cid in contents.erased
+        ):
             spoiled[contents.epoch].append(pack)
-        elif pack.name in copies:
-            yield PackPlan(contents.epoch, (), (pack.name,), contents.gone)
-        elif pack.is_sound and pack.entry.size < min(_SIZES[-1], limit // MERGED if limit else PACK_BYTES):
-            small[contents.epoch, pack.entry.size < _SIZES[0]].append(pack)
+        elif pack.name in duplicates:
+            yield PackPlan(contents.epoch, (), (pack.name,), contents.named_erasures)
+        elif pack.is_sound and pack.entry.size < min(
+            _MERGE_SIZE_LIMITS[-1], limit // PACKS_PER_MERGE if limit else FULL_PACK_BYTES
+        ):
+            small[contents.epoch, pack.entry.size < _MERGE_SIZE_LIMITS[0]].append(pack)
     for packs in spoiled.values():
-        yield from (_replacement(shelf, some) for some in _in_packs(packs, lambda one: one.entry.size, limit))
+        yield from (
+            _plan_replacement(snapshot, group)
+            for group in _group_by_size(packs, lambda pack: pack.entry.size, limit)
+        )
     for packs in small.values():
-        for end in range(MERGED, len(packs) + 1, MERGED):
-            yield _replacement(shelf, packs[end - MERGED : end])
+        for end in range(PACKS_PER_MERGE, len(packs) + 1, PACKS_PER_MERGE):
+            yield _plan_replacement(snapshot, packs[end - PACKS_PER_MERGE : end])
 
 
-def _copies(oldest_first: Iterable[File], now: int) -> Iterator[str]:
+def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Iterator[str]:
     """Name the larger packs that only repeat earlier ones, as when two members posted one import."""
     earlier = defaultdict[bytes, tuple[set[Cid], set[Cid]]](lambda: (set(), set()))
     for name, entry, _, is_sound in oldest_first:
         if is_sound and not entry.missing_since and now - entry.found >= DAY_MS:
             contents = entry.contents
-            records, filled = earlier[contents.epoch]
-            if entry.size >= _SIZES[0] and set() < contents.records <= records and contents.filled <= filled:
+            records, with_payload = earlier[contents.epoch]
+            if (
+                entry.size >= _MERGE_SIZE_LIMITS[0]
+                and set() < contents.records <= records
+                and contents.with_payload <= with_payload
+            ):
                 yield name
             records.update(contents.records)
-            filled.update(contents.filled)
+            with_payload.update(contents.with_payload)
 
 
-def _replacement(shelf: Shelf, packs: Sequence[File]) -> PackPlan:
+def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) -> PackPlan:
     """Keep also the records that stand elsewhere: that other pack may be replaced at this moment."""
-    held, records, gone = shelf.here.held, set[Cid](), dict[Cid, Cid]()
+    stored, records, erasures = snapshot.local_state.stored_records, set[Cid](), dict[Cid, Cid]()
     for pack in packs:
         contents = pack.entry.contents
         records.update(
-            one for one in contents.records if one in held or (pack.is_sound and one not in contents.erased)
+            cid for cid in contents.records if cid in stored or (pack.is_sound and cid not in contents.erased)
         )
-        gone.update(contents.gone if pack.is_sound else {})
-        gone.update({cid: key for cid, key in contents.erased.items() if cid not in held})
+        erasures.update(contents.named_erasures if pack.is_sound else {})
+        erasures.update({cid: key for cid, key in contents.erased.items() if cid not in stored})
     return PackPlan(
-        packs[0].entry.contents.epoch, tuple(sorted(records)), tuple(one.name for one in packs), gone
+        packs[0].entry.contents.epoch, tuple(sorted(records)), tuple(pack.name for pack in packs), erasures
     )
 
 
-def _in_packs(things: Iterable[T], size_of: Callable[[T], int], limit: int | None) -> Iterator[list[T]]:
-    some: list[T] = []
+def _group_by_size(
+    elements: Iterable[T], size_of: Callable[[T], int], limit: int | None
+) -> Iterator[list[T]]:
+    group: list[T] = []
     total = 0
-    for thing in things:
-        if some and (total + size_of(thing) > (limit or PACK_BYTES) or len(some) == MAX_FILE_NAMES):
-            yield some
-            some, total = [], 0
-        some.append(thing)
-        total += size_of(thing)
-    if some:
-        yield some
+    for element in elements:
+        if group and (total + size_of(element) > (limit or FULL_PACK_BYTES) or len(group) == MAX_FILE_NAMES):
+            yield group
+            group, total = [], 0
+        group.append(element)
+        total += size_of(element)
+    if group:
+        yield group
 
 
-def _recipients(here: MailboxLocalState, person: AuthorId) -> list[bytes]:
-    devices = sorted(one for one in here.devices.get(person, ()) if not here.is_removed(person, one))
+def _recipient_keys(local_state: MailboxLocalState, person: AuthorId) -> list[bytes]:
+    devices = sorted(
+        device for device in local_state.devices.get(person, ()) if not local_state.is_removed(person, device)
+    )
     return [person, *devices[:_MAX_DEVICES_PER_PERSON]]
 
 
-def _is_recent(here: MailboxLocalState, changes: Iterable[Cid]) -> bool:
-    return any(here.now - here.arrivals.get(one, 0) < KEPT_MS for one in changes)
+def _has_recent_change(local_state: MailboxLocalState, changes: Iterable[Cid]) -> bool:
+    return any(
+        local_state.now - local_state.change_arrivals.get(change, 0) < RETENTION_MS for change in changes
+    )

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 Graph = Mapping[Cid, Sequence[Cid]]
 
 
-def components(graph: Graph) -> dict[Cid, Cid]:
+def find_components(graph: Graph) -> dict[Cid, Cid]:
     """Map each node to one node of its component. An edge is on a cycle if both ends map to the same."""
     reverse = defaultdict[Cid, list[Cid]](list)
     for node, targets in graph.items():
@@ -27,7 +27,7 @@ def _postorder(graph: Graph, root: Cid, seen: set[Cid]) -> Iterator[Cid]:
     path = [] if root in seen else [(root, iter(graph.get(root, ())))]
     seen.add(root)
     while path:
-        if (node := next((one for one in path[-1][1] if one not in seen), None)) is None:
+        if (node := next((target for target in path[-1][1] if target not in seen), None)) is None:
             yield path.pop()[0]
         else:
             seen.add(node)

@@ -11,17 +11,17 @@ from pkn_protocol.records.drops import Drop, drop_fields, in_drops
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TIME_MOST
 from pkn_protocol.records.model import ABOUT_KINDS, Item, Record
-from pkn_protocol.records.targets import former_name, name_key
+from pkn_protocol.records.targets import hash_former_name, name_key
 
 PLACEHOLDER_TITLE = "Erased"
 PLACEHOLDER_TEXT = "An admin erased this item, with its history and comments.\n"
-_LEVEL_AHEAD_MS = 365 * 86_400_000
+_MAX_LEVEL_AHEAD_MS = 365 * 86_400_000
 """Limit on a version's `cleaned` beyond its time. Any writer states it, and an admin needs room above."""
 
 
 def stated_level(version: Record) -> int:
     cleaned = body_of(version).cleaned if version.item is not None else None
-    return min(cleaned or 0, version.time + _LEVEL_AHEAD_MS)
+    return min(cleaned or 0, version.time + _MAX_LEVEL_AHEAD_MS)
 
 
 def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> dict[Cid, int]:
@@ -41,34 +41,36 @@ def inherit_levels(history: VersionHistory, stated: Mapping[Cid, int]) -> dict[C
     return levels
 
 
-def find_late(
-    history: VersionHistory, counting: Collection[Cid], levels: Mapping[Cid, int]
+def find_late_versions(
+    history: VersionHistory, valid_versions: Collection[Cid], levels: Mapping[Cid, int]
 ) -> tuple[Cid, ...]:
     """List the versions that none of the greatest level is or follows, newest first."""
-    if not (highest := max((levels.get(cid, 0) for cid in counting), default=0)):
+    if not (highest := max((levels.get(cid, 0) for cid in valid_versions), default=0)):
         return ()
-    followed = history.upto(cid for cid in counting if levels[cid] == highest)
-    return tuple(sorted(set(counting) - followed, key=history.age, reverse=True))
+    covered = history.upto(cid for cid in valid_versions if levels[cid] == highest)
+    return tuple(sorted(set(valid_versions) - covered, key=history.sort_key, reverse=True))
 
 
 def next_level(state: ItemState, now: int) -> int:
     """Choose `cleaned` for an erasure of words."""
-    return min(max(now, state.cleaned + 1), TIME_MOST)
+    return min(max(now, state.max_level + 1), TIME_MOST)
 
 
 def plan_drops(
     state: ItemState,
-    named: Sequence[Record],
+    records: Sequence[Record],
     about: Cid | None,
     *,
     cleaned: int | None = None,
     ended: str | None = None,
 ) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
-    """Make `replaces` and the other fields of the drops that delete `named`. The version `about` stays."""
+    """Make `replaces` and the other fields of the drops that delete `records`. The version `about` stays."""
     owner = state.owner if state.circle else None
     # A link from `about` to a late version would put the late ones before it into the history.
-    unlinked = dict.fromkeys(record.id for record in named if about is None or record.id in state.late)
-    linked = [record for record in named if record.id not in unlinked]
+    unlinked = dict.fromkeys(
+        record.id for record in records if about is None or record.id in state.late_versions
+    )
+    linked = [record for record in records if record.id not in unlinked]
     marks: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
     drops = [(ids, fields | marks) for ids, fields in drop_fields(linked, about, owner)] if about else []
     return drops + [(ids, {"owner": owner} if owner else {}) for ids in in_drops(list(unlinked))]
@@ -81,13 +83,17 @@ def is_deleted_by_end(record: Record) -> bool:
 
 def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Drop]) -> bool:
     """Recognise a whole erasure by release 0.4, which wrote no `ended`. `head` must have admin right."""
-    is_sole = state.is_trashed and state.heads == (head.id,)
-    return is_sole and resembles_placeholder(head) and any(drop.about == head.id for drop in admin_drops)
+    is_only_trashed_head = state.is_trashed and state.heads == (head.id,)
+    return (
+        is_only_trashed_head
+        and resembles_placeholder(head)
+        and any(drop.about == head.id for drop in admin_drops)
+    )
 
 
 def may_be_old_placeholder(state: ItemState) -> bool:
     """Tell whether the trash could make `is_old_placeholder` true. The names begin with the head's title."""
-    return state.names[:1] == (former_name(name_key(PLACEHOLDER_TITLE)),)
+    return state.name_hashes[:1] == (hash_former_name(name_key(PLACEHOLDER_TITLE)),)
 
 
 def resembles_placeholder(version: Record) -> bool:

@@ -18,12 +18,21 @@ class MissedEdit(NamedTuple):
 
 
 def find_missed_edits(
-    history: VersionHistory, missed: Collection[Cid], seen: set[Cid], me: AuthorId, device: DeviceId
+    history: VersionHistory,
+    missed: Collection[Cid],
+    surviving_ancestors: set[Cid],
+    me: AuthorId,
+    device: DeviceId,
 ) -> Iterator[MissedEdit]:
-    """Find the edits that this device makes drafts of. The surviving text follows the versions in `seen`."""
-    own = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.age)
-    for head in history.newest(own):
+    """Find the edits that this device makes drafts of.
+
+    The surviving text follows the versions in `surviving_ancestors`.
+    """
+    own_versions = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.sort_key)
+    for head in history.newest(own_versions):
         if history.versions[head].by == device:
-            past = history.upto([head])
-            bases = sorted(history.newest(past & seen), key=history.age, reverse=True)
-            yield MissedEdit(head, tuple(cid for cid in own if cid in past), tuple(bases))
+            ancestors = history.upto([head])
+            bases = sorted(
+                history.newest(ancestors & surviving_ancestors), key=history.sort_key, reverse=True
+            )
+            yield MissedEdit(head, tuple(cid for cid in own_versions if cid in ancestors), tuple(bases))

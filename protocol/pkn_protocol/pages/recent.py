@@ -10,68 +10,70 @@ from pkn_protocol.pages.history import VersionHistory
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 
-_COVERED = 1
+_COVERED_BIT = 1
 """The mark of a version that a found one follows. Each side of a walk has a higher bit."""
 
 
 class RecentHistory(VersionHistory):
     """The history of an item without drops. `versions` and `parents` have what was read so far.
 
-    `number_of` gives a version a higher number than all that it follows, and 0 if it is not held. `read`
-    returns a held version, and whether it counts.
+    `generation_of` gives a version a higher number than all that it follows, and 0 if it is not held.
+    `read_version` returns a held version, and whether it counts.
     """
 
-    def __init__(self, number_of: Callable[[Cid], int], read: Callable[[Cid], tuple[Record, bool]]) -> None:
+    def __init__(
+        self, generation_of: Callable[[Cid], int], read_version: Callable[[Cid], tuple[Record, bool]]
+    ) -> None:
         super().__init__(())
-        self._number_of = cache(number_of)
-        self._read = read
-        self._counting = set[Cid]()
+        self._generation_of = cache(generation_of)
+        self._read_version = read_version
+        self._valid_versions = set[Cid]()
 
-    def counts(self, cid: Cid) -> bool:
-        self.load(cid)
-        return cid in self._counting
+    def is_valid(self, cid: Cid) -> bool:
+        self.load_version(cid)
+        return cid in self._valid_versions
 
     def newest(self, versions: Iterable[Cid]) -> list[Cid]:
-        wanted = list(dict.fromkeys(versions))
-        found = self.nearest([wanted])
-        return [cid for cid in wanted if cid in found]
+        candidates = list(dict.fromkeys(versions))
+        heads = self.find_merge_bases([candidates])
+        return [cid for cid in candidates if cid in heads]
 
-    def shared(self, sides: Sequence[Collection[Cid]]) -> list[Cid]:
-        return self.nearest(sides)
+    def common_ancestors(self, sides: Sequence[Collection[Cid]]) -> list[Cid]:
+        return self.find_merge_bases(sides)
 
-    def nearest(
-        self, sides: Sequence[Collection[Cid]], fits: Callable[[Cid], bool] = lambda _: True
+    def find_merge_bases(
+        self, sides: Sequence[Collection[Cid]], is_eligible: Callable[[Cid], bool] = lambda _: True
     ) -> list[Cid]:
         """Find the newest versions that fit, and that each side has or follows. Git finds merge bases so."""
-        marks: dict[Cid, int] = {}
+        flags: dict[Cid, int] = {}
         queue: list[tuple[int, Cid]] = []
-        uncovered, found = set[Cid](), []
+        uncovered, bases = set[Cid](), []
 
-        def mark(versions: Iterable[Cid], bits: int) -> None:
+        def add_flags(versions: Iterable[Cid], bits: int) -> None:
             for cid in versions:
-                if cid not in marks:
-                    heappush(queue, (-self._number_of(cid), cid))
+                if cid not in flags:
+                    heappush(queue, (-self._generation_of(cid), cid))
                     uncovered.add(cid)
-                marks[cid] = marks.get(cid, 0) | bits
-                if bits & _COVERED:
+                flags[cid] = flags.get(cid, 0) | bits
+                if bits & _COVERED_BIT:
                     uncovered.discard(cid)
 
-        for at, side in enumerate(sides):
-            mark(side, 2 << at)
+        for index, side in enumerate(sides):
+            add_flags(side, 2 << index)
         all_sides = (2 << len(sides)) - 2
         while uncovered:
             _, cid = heappop(queue)
             uncovered.discard(cid)
-            self.load(cid)
-            if marks[cid] == all_sides and fits(cid):
-                found.append(cid)
-                marks[cid] |= _COVERED
-            mark(self.parents.get(cid, ()), marks[cid])
-        return found
+            self.load_version(cid)
+            if flags[cid] == all_sides and is_eligible(cid):
+                bases.append(cid)
+                flags[cid] |= _COVERED_BIT
+            add_flags(self.parents.get(cid, ()), flags[cid])
+        return bases
 
-    def load(self, cid: Cid) -> None:
-        if cid not in self.versions and self._number_of(cid):
-            version, counts = self._read(cid)
+    def load_version(self, cid: Cid) -> None:
+        if cid not in self.versions and self._generation_of(cid):
+            version, is_valid = self._read_version(cid)
             self.versions[cid], self.parents[cid] = version, version.replaces
-            if counts:
-                self._counting.add(cid)
+            if is_valid:
+                self._valid_versions.add(cid)

@@ -13,7 +13,7 @@ from pkn_protocol.values import value_class
 
 
 @value_class
-class Knowledge:
+class ItemContext:
     """The facts that a machine has beside an item's records."""
 
     me: AuthorId | None
@@ -26,86 +26,98 @@ class Knowledge:
 
 @value_class
 class Rights:
-    """The people who may change one item. `is_open`: it is a page."""
+    """The people who may change one item. `is_open_to_edits`: it is a page."""
 
     owner: AuthorId | None
     audience: str | None
-    is_open: bool
-    known: Knowledge
+    is_open_to_edits: bool
+    context: ItemContext
 
     @property
     def in_circle(self) -> bool:
         return _is_circle(self.audience)
 
-    def governs(self, record: Record) -> bool:
+    def is_by_owner_or_admin(self, record: Record) -> bool:
         """Tell whether a record is by the owner, or has admin right in the item's circle."""
-        return record.author == self.owner or self.is_admins(record)
+        return record.author == self.owner or self.is_by_admin(record)
 
-    def is_admins(self, record: Record) -> bool:
+    def is_by_admin(self, record: Record) -> bool:
         """Tell whether a record has admin right in the item's circle."""
-        return self.in_circle and record.audience == self.audience and self.known.has_admin_right(record)
+        return self.in_circle and record.audience == self.audience and self.context.has_admin_right(record)
 
     def may_change(self, record: Record) -> bool:
         """Tell whether a version, drop or `place` record counts."""
         if not record.understood:
             return False
-        if self.governs(record):
+        if self.is_by_owner_or_admin(record):
             return True
         if self.in_circle and record.audience != self.audience:
             return False
         if self.owner is None:
             return True
-        is_writer = self.in_circle or self.known.is_near(record.author)
-        return self.is_open and is_writer and (record.kind == PAGE or not record.is_item)
+        is_writer = self.in_circle or self.context.is_near(record.author)
+        return self.is_open_to_edits and is_writer and (record.kind == PAGE or not record.is_item)
 
-    def may_bridge(self, drop: Record, author_of_kept: AuthorId | None) -> bool:
+    def may_extend_ancestry(self, drop: Record, survivor_author: AuthorId | None) -> bool:
         """Tell whether a drop adds to the ancestry. A stranger speaks only for a version of their own."""
-        is_known = self.in_circle or drop.author == self.owner or self.known.is_near(drop.author)
-        return self.may_change(drop) and (is_known or drop.author == author_of_kept)
+        is_known = self.in_circle or drop.author == self.owner or self.context.is_near(drop.author)
+        return self.may_change(drop) and (is_known or drop.author == survivor_author)
 
-    def replacer(self, later: Record) -> tuple[AuthorId, bool] | None:
+    def replacement_group(self, later: Record) -> tuple[AuthorId, bool] | None:
         """Group versions that may replace the same ones. None stands for those that may replace any."""
-        if self.in_circle or (later.author == self.owner and self.known.is_near(later.author)):
+        if self.in_circle or (later.author == self.owner and self.context.is_near(later.author)):
             return None
-        return later.author, later.kind == PAGE and self.known.is_near(later.author)
+        return later.author, later.kind == PAGE and self.context.is_near(later.author)
 
     def may_replace(self, later: Record, earlier: Record) -> bool:
         """Tell whether one counting version may replace another. A stranger replaces only their own."""
-        group = self.replacer(later)
+        group = self.replacement_group(later)
         return group is None or earlier.author == later.author or (group[1] and earlier.kind == PAGE)
 
 
-def rights_of(versions: Sequence[Record], drops: Sequence[Drop], known: Knowledge) -> Rights:
+def rights_of(versions: Sequence[Record], drops: Sequence[Drop], context: ItemContext) -> Rights:
     """Work out an item's audience and owner, and whether it is a page. `versions` are oldest first."""
-    firsts = [one for one in versions if one.item is None]
-    said = [one for one in (*versions, *(drop.record for drop in drops)) if one.understood]
-    owner = firsts[0].author if firsts else known.first_author
+    first_versions = [version for version in versions if version.item is None]
+    understood = [record for record in (*versions, *(drop.record for drop in drops)) if record.understood]
+    owner = first_versions[0].author if first_versions else context.first_author
     # Anybody can name the item in a record for another audience, and give it any date.
-    witnesses = [one for one in said if one.author == owner] or said
-    audience = next((one.audience for one in (*firsts, *filter(_is_in_circle, witnesses), *witnesses)), None)
+    evidence = [record for record in understood if record.author == owner] or understood
+    audience = next(
+        (record.audience for record in (*first_versions, *filter(_is_in_circle, evidence), *evidence)), None
+    )
     if owner is None:
         claims = (
-            _claims_in(audience, versions, drops) if _is_circle(audience) else _claims(versions, drops, known)
+            _claimed_owners_in_circle(audience, versions, drops)
+            if _is_circle(audience)
+            else _claimed_owners_elsewhere(versions, drops, context)
         )
         owner = claims.pop() if len(claims) == 1 else None
-    closed = Rights(owner, audience, False, known)
-    kinds = {one.kind for one in versions if (one.understood or one.item is None) and closed.governs(one)}
+    closed_rights = Rights(owner, audience, False, context)
+    kinds = {
+        version.kind
+        for version in versions
+        if (version.understood or version.item is None) and closed_rights.is_by_owner_or_admin(version)
+    }
     # A member without the past may hold no version by the owner.
-    return Rights(owner, audience, PAGE in kinds or (closed.in_circle and not kinds), known)
+    return Rights(owner, audience, PAGE in kinds or (closed_rights.in_circle and not kinds), context)
 
 
-def _claims_in(circle: str | None, versions: Sequence[Record], drops: Sequence[Drop]) -> set[AuthorId]:
-    claims = [(one, one.body.owner) for one in versions if isinstance(one.body, Item)]
+def _claimed_owners_in_circle(
+    circle: str | None, versions: Sequence[Record], drops: Sequence[Drop]
+) -> set[AuthorId]:
+    claims = [(version, version.body.owner) for version in versions if isinstance(version.body, Item)]
     claims += [(drop.record, drop.claimed_owner) for drop in drops]
-    return {owner for one, owner in claims if owner and one.understood and one.audience == circle}
+    return {owner for record, owner in claims if owner and record.understood and record.audience == circle}
 
 
-def _claims(versions: Sequence[Record], drops: Sequence[Drop], known: Knowledge) -> set[AuthorId]:
+def _claimed_owners_elsewhere(
+    versions: Sequence[Record], drops: Sequence[Drop], context: ItemContext
+) -> set[AuthorId]:
     """Collect the claims outside circles, where anybody can write. None counts against the user's own."""
     claims = {drop.record.author for drop in drops if drop.record.item in drop.record.replaces}
-    if any(known.is_near(one.author) for one in versions):
-        claims = set(filter(known.is_near, claims))
-    return {one for one in claims if one == known.me} or claims
+    if any(context.is_near(version.author) for version in versions):
+        claims = set(filter(context.is_near, claims))
+    return {author for author in claims if author == context.me} or claims
 
 
 def _is_circle(audience: str | None) -> bool:

@@ -1,6 +1,7 @@
 """The state of an item as a function of its records, whatever their order of arrival (SPEC, Pages).
 
-`item_state` is the definition. The other functions give its result for the usual steps, without the history.
+`compute_item_state` is the definition. The other functions give its result for the usual steps, without the
+history.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
 from pkn_protocol.pages.erasures import (
-    find_late,
+    find_late_versions,
     inherit_levels,
     is_old_placeholder,
     may_be_old_placeholder,
@@ -19,85 +20,98 @@ from pkn_protocol.pages.erasures import (
 )
 from pkn_protocol.pages.history import VersionHistory, body_of, wording_of
 from pkn_protocol.pages.recent import RecentHistory
-from pkn_protocol.pages.rights import Knowledge, Rights, rights_of
-from pkn_protocol.pages.state import PAGE, ItemState, Position, Trash, Wording
+from pkn_protocol.pages.rights import ItemContext, Rights, rights_of
+from pkn_protocol.pages.state import PAGE, ItemState, Position, TextMerge, TrashSetting
 from pkn_protocol.records import drops, places
 from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.inheritance import inherited
-from pkn_protocol.records.limits import FORMER_NAMES
+from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import ENDED_ERASED, Item, Record
 from pkn_protocol.records.places import read_placement
-from pkn_protocol.records.targets import former_name, former_names, name_key
+from pkn_protocol.records.targets import hash_former_name, name_key, split_former_names
 
-ATTACHED = "attached"
+ATTACHED_FIELD = "attached"
 """Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
-MOVED = "moved"
+MOVED_FIELD = "moved"
 """Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
 is private."""
-_MAX_NAMES = FORMER_NAMES + 2
+_MAX_NAMES = MAX_FORMER_NAMES + 2
 """The former names, the title and the file name."""
 
 
-def is_notice(record: Record) -> bool:
-    return record.is_item and record.item is not None and record.extra.get(MOVED) is True
+def is_move_notice(record: Record) -> bool:
+    return record.is_item and record.item is not None and record.extra.get(MOVED_FIELD) is True
 
 
-def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[ItemState, set[Cid]]:
+def compute_item_state(
+    item: Cid, records: Iterable[Record], context: ItemContext
+) -> tuple[ItemState, set[Cid]]:
     """Compute an item's state, and the versions that count. A withheld record is passed as not understood."""
-    ordered = sorted(records, key=lambda one: (one.time, one.id))
-    rights, valid_drops, history = _read_history(ordered, known)
+    ordered = sorted(records, key=lambda record: (record.time, record.id))
+    rights, valid_drops, history = _build_history(ordered, context)
     order = history.oldest_first()
-    counting = {cid: one for cid in order if (one := history.versions.get(cid)) and rights.may_change(one)}
-    admin_drops = [drop for drop in valid_drops if rights.is_admins(drop.record)]
+    valid_versions = {
+        cid: version for cid in order if (version := history.versions.get(cid)) and rights.may_change(version)
+    }
+    admin_drops = [drop for drop in valid_drops if rights.is_by_admin(drop.record)]
     state = ItemState(item, rights.owner, rights.owner, audience=rights.audience)
     if rights.in_circle:
-        state, counting = _after_erasures(state, history, counting, admin_drops, rights)
-    if not counting:
+        state, valid_versions = _apply_erasures(state, history, valid_versions, admin_drops, rights)
+    if not valid_versions:
         return state, set()
-    oldest = next(iter(counting.values()))
-    state = state._replace(begun_by=rights.owner or oldest.author, begun=oldest.time)
-    heads = [cid for cid in _heads(history, counting, rights) if not _is_owners_notice(counting[cid], rights)]
-    governing = [one for one in counting.values() if rights.governs(one)]
+    oldest = next(iter(valid_versions.values()))
+    state = state._replace(creator=rights.owner or oldest.author, created_at=oldest.time)
+    heads = [
+        cid
+        for cid in _find_heads(history, valid_versions, rights)
+        if not _is_owners_move_notice(valid_versions[cid], rights)
+    ]
+    authoritative = [version for version in valid_versions.values() if rights.is_by_owner_or_admin(version)]
     # Only the owner or an admin turns an item into a page, or a page into another kind.
-    state = state._replace(kind=(governing or list(counting.values()))[-1].kind)
+    state = state._replace(kind=(authoritative or list(valid_versions.values()))[-1].kind)
     if not heads:
-        return state, set(counting)
-    positions = _positions(history, order, counting)
-    placed, trash = _placements([one for one in ordered if one.kind == places.KIND], rights)
-    over = {cid for drop in valid_drops for cid in drop.over}
+        return state, set(valid_versions)
+    positions = _compute_positions(history, order, valid_versions)
+    position, trash = _resolve_placements(
+        [record for record in ordered if record.kind == places.KIND], rights
+    )
+    replaced_ids = {cid for drop in valid_drops for cid in drop.over}
     state = state._replace(
         heads=tuple(heads),
-        wording=_wording(history, heads, counting, valid_drops, rights),
-        stated=max(positions[cid] for cid in heads),
-        placed=placed,
+        text_merge=_compute_text_merge(history, heads, valid_versions, valid_drops, rights),
+        head_position=max(positions[cid] for cid in heads),
+        placed_position=position,
         trash=trash,
-        was=inherited(governing, heads, lambda body: body.was, parents=history.parents) or (),
-        editors=inherited(governing, heads, lambda body: body.editors, parents=history.parents),
-        names=_names(reversed(counting.values())),
+        earlier_items=inherited(authoritative, heads, lambda body: body.was, parents=history.parents) or (),
+        editors=inherited(authoritative, heads, lambda body: body.editors, parents=history.parents),
+        name_hashes=_collect_name_hashes(reversed(valid_versions.values())),
         is_attached=any(
-            one.extra.get(ATTACHED) is True for one in (governing if rights.owner else counting.values())
+            version.extra.get(ATTACHED_FIELD) is True
+            for version in (authoritative if rights.owner else valid_versions.values())
         ),
-        expected=tuple(sorted(over - history.versions.keys() - history.dropped)),
-        has_notice=any(_is_owners_notice(one, rights) for one in governing),
+        missing_replaced=tuple(sorted(replaced_ids - history.versions.keys() - history.dropped)),
+        has_move_notice=any(_is_owners_move_notice(version, rights) for version in authoritative),
     )
-    head = counting[heads[0]]
-    if not state.ended and is_old_placeholder(state, head, admin_drops) and rights.is_admins(head):
+    head = valid_versions[heads[0]]
+    if not state.ended and is_old_placeholder(state, head, admin_drops) and rights.is_by_admin(head):
         state = state._replace(ended=ENDED_ERASED)
-    return state, set(counting)
+    return state, set(valid_versions)
 
 
-def level_after(bases: Iterable[Cid], records: Iterable[Record], known: Knowledge) -> int:
+def inherited_erasure_level(bases: Iterable[Cid], records: Iterable[Record], context: ItemContext) -> int:
     """Compute the level that a version repeats if it is written from `bases`."""
-    rights, valid_drops, history = _read_history(sorted(records, key=lambda one: (one.time, one.id)), known)
-    stated = stated_levels(
-        filter(rights.may_change, history.versions.values()),
-        (drop for drop in valid_drops if rights.is_admins(drop.record)),
+    rights, valid_drops, history = _build_history(
+        sorted(records, key=lambda record: (record.time, record.id)), context
     )
-    return max((stated.get(cid, 0) for cid in history.upto(bases)), default=0)
+    levels = stated_levels(
+        filter(rights.may_change, history.versions.values()),
+        (drop for drop in valid_drops if rights.is_by_admin(drop.record)),
+    )
+    return max((levels.get(cid, 0) for cid in history.upto(bases)), default=0)
 
 
-def first_state(version: Record, *, named: bool = True) -> ItemState:
+def initial_state(version: Record, *, with_names: bool = True) -> ItemState:
     """Return the state of an item that has only its first version. Its `names` take most of the time."""
     body = body_of(version)
     return ItemState(
@@ -109,149 +123,169 @@ def first_state(version: Record, *, named: bool = True) -> ItemState:
         version.kind,
         (version.id,),
         wording_of(version),
-        _position(version, Position(), is_first=True),
-        was=body.was,
+        _position_of(version, Position(), is_first=True),
+        earlier_items=body.was,
         editors=body.editors,
-        names=_names([version]) if named else (),
-        is_attached=version.extra.get(ATTACHED) is True,
+        name_hashes=_collect_name_hashes([version]) if with_names else (),
+        is_attached=version.extra.get(ATTACHED_FIELD) is True,
     )
 
 
-def after_version(
-    state: ItemState, version: Record, current: Mapping[Cid, Record], known: Knowledge
+def state_after_version(
+    state: ItemState, version: Record, current: Mapping[Cid, Record], context: ItemContext
 ) -> ItemState | None:
-    """Advance a state by a version that no held version follows. None means that `item_state` is needed.
+    """Advance a state by a version that no held version follows.
+
+    None means that `compute_item_state` is needed.
 
     `current` has the heads and the merged versions.
     """
-    rights, body = Rights(state.owner, state.audience, state.kind == PAGE, known), body_of(version)
+    rights, body = Rights(state.owner, state.audience, state.kind == PAGE, context), body_of(version)
     if not (
         _is_plain_edit(state, version, rights)
         and all(cid in version.replaces and rights.may_replace(version, current[cid]) for cid in state.heads)
     ):
         return None
-    wording, before = wording_of(version), state.wording
-    if rights.in_circle and not known.has_text(version) and known.has_text(current[before.merged[0]]):
-        wording = before._replace(
-            awaited=tuple(sorted({version.id, *before.awaited}.difference(state.heads)))
+    text_merge, previous = wording_of(version), state.text_merge
+    if rights.in_circle and not context.has_text(version) and context.has_text(current[previous.merged[0]]):
+        text_merge = previous._replace(
+            awaited=tuple(sorted({version.id, *previous.awaited}.difference(state.heads)))
         )
-    stated = body if rights.governs(version) else Item("")
+    authoritative_body = body if rights.is_by_owner_or_admin(version) else Item("")
     return state._replace(
         heads=(version.id,),
-        wording=wording,
-        stated=_position(version, state.stated, is_first=False),
-        was=stated.was or state.was,
-        editors=stated.editors or state.editors,
-        names=tuple(dict.fromkeys((*_names([version]), *state.names)))[:_MAX_NAMES],
+        text_merge=text_merge,
+        head_position=_position_of(version, state.head_position, is_first=False),
+        earlier_items=authoritative_body.was or state.earlier_items,
+        editors=authoritative_body.editors or state.editors,
+        name_hashes=tuple(dict.fromkeys((*_collect_name_hashes([version]), *state.name_hashes)))[:_MAX_NAMES],
     )
 
 
-def after_fork(
-    state: ItemState, version: Record, history: RecentHistory, known: Knowledge
+def state_after_fork(
+    state: ItemState, version: Record, history: RecentHistory, context: ItemContext
 ) -> ItemState | None:
     """Advance a circle's page by a version that no held one follows, and that may leave heads beside it.
 
-    None means that `item_state` is needed.
+    None means that `compute_item_state` is needed.
     """
-    rights, body = Rights(state.owner, state.audience, True, known), body_of(version)
-    stated, names = body if rights.governs(version) else Item(""), _names([version])
+    rights, body = Rights(state.owner, state.audience, True, context), body_of(version)
+    authoritative_body, names = (
+        body if rights.is_by_owner_or_admin(version) else Item(""),
+        _collect_name_hashes([version]),
+    )
     if not (
         rights.in_circle
         and state.kind == PAGE
         and not state.level
         and _is_plain_edit(state, version, rights)
-        and any(map(history.counts, version.replaces))
+        and any(map(history.is_valid, version.replaces))
         # Otherwise these depend on the order of all versions.
         and (body.path is None or body.placed is not None)
-        and stated.was in ((), state.was)
-        and stated.editors in (None, state.editors)
-        and names == state.names[: len(names)]
+        and authoritative_body.was in ((), state.earlier_items)
+        and authoritative_body.editors in (None, state.editors)
+        and names == state.name_hashes[: len(names)]
     ):
         return None
-    heads = sorted(history.newest((version.id, *state.heads)), key=history.age, reverse=True)
-    state = state._replace(heads=tuple(heads), stated=_position(version, state.stated, is_first=False))
+    heads = sorted(history.newest((version.id, *state.heads)), key=history.sort_key, reverse=True)
+    state = state._replace(
+        heads=tuple(heads), head_position=_position_of(version, state.head_position, is_first=False)
+    )
     # A newcomer gets all versions before any text. A search for texts would read the history each time.
-    shown = (version.id, *state.wording.merged, *state.wording.beside)
-    readable = history.newest(filter(partial(_is_readable, history, known), shown))
-    return _with_readable(state, history, readable, known)
+    candidates = (version.id, *state.text_merge.merged, *state.text_merge.unmerged)
+    readable = history.newest(filter(partial(_is_readable, history, context), candidates))
+    return _with_text_merge(state, history, readable, context)
 
 
-def after_texts_of_fork(state: ItemState, history: RecentHistory, known: Knowledge) -> ItemState | None:
-    """Advance a state with any number of heads after texts came or went. None: `item_state` is needed."""
-    if state.circle is None or state.has_notice or not state.heads:
+def state_after_fork_texts(
+    state: ItemState, history: RecentHistory, context: ItemContext
+) -> ItemState | None:
+    """Advance a state with any number of heads after texts came or went.
+
+    None: `compute_item_state` is needed.
+    """
+    if state.circle is None or state.has_move_notice or not state.heads:
         return None
-    readable = history.nearest([state.heads], partial(_is_readable, history, known))
-    return _with_readable(state, history, readable, known)
+    readable = history.find_merge_bases([state.heads], partial(_is_readable, history, context))
+    return _with_text_merge(state, history, readable, context)
 
 
-def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | None:
-    """Advance a state after texts came or went. None means that `item_state` is needed."""
-    is_plain = state.heads == (head.id,) and (state.circle is None or known.has_text(head))
-    return state._replace(wording=wording_of(head)) if is_plain else None
+def state_after_text(state: ItemState, head: Record, context: ItemContext) -> ItemState | None:
+    """Advance a state after texts came or went. None means that `compute_item_state` is needed."""
+    is_plain = state.heads == (head.id,) and (state.circle is None or context.has_text(head))
+    return state._replace(text_merge=wording_of(head)) if is_plain else None
 
 
-def after_placement(state: ItemState, record: Record, known: Knowledge) -> ItemState | None:
-    """Advance a state by a `place` record. None means that `item_state` is needed."""
-    rights = Rights(state.owner, state.audience, state.kind == PAGE, known)
+def state_after_placement(state: ItemState, record: Record, context: ItemContext) -> ItemState | None:
+    """Advance a state by a `place` record. None means that `compute_item_state` is needed."""
+    rights = Rights(state.owner, state.audience, state.kind == PAGE, context)
     # An item that once was a page may still be open to others.
-    if not state.heads or not (rights.is_open or rights.governs(record)):
+    if not state.heads or not (rights.is_open_to_edits or rights.is_by_owner_or_admin(record)):
         return None
     if state.ended or may_be_old_placeholder(state):
         return None
-    placed, trash = _placements([record], rights)
-    return state._replace(placed=max(state.placed, placed), trash=max(state.trash, trash))
+    position, trash = _resolve_placements([record], rights)
+    return state._replace(placed_position=max(state.placed_position, position), trash=max(state.trash, trash))
 
 
-def names_of(body: Item) -> list[bytes]:
+def name_hashes_of(body: Item) -> list[bytes]:
     """Hash the names by which a link finds a version."""
-    return [former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key]
+    return [
+        hash_former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key
+    ]
 
 
-def _read_history(ordered: Sequence[Record], known: Knowledge) -> tuple[Rights, list[Drop], VersionHistory]:
-    versions = [one for one in ordered if one.is_item]
-    all_drops = [read_drop(one) for one in ordered if one.kind == drops.KIND and one.understood]
-    rights = rights_of(versions, all_drops, known)
-    authors: dict[Cid | None, AuthorId] = {one.id: one.author for one in versions}
-    valid_drops = [one for one in all_drops if rights.may_bridge(one.record, authors.get(one.about))]
+def _build_history(
+    ordered: Sequence[Record], context: ItemContext
+) -> tuple[Rights, list[Drop], VersionHistory]:
+    versions = [record for record in ordered if record.is_item]
+    all_drops = [read_drop(record) for record in ordered if record.kind == drops.KIND and record.understood]
+    rights = rights_of(versions, all_drops, context)
+    authors: dict[Cid | None, AuthorId] = {version.id: version.author for version in versions}
+    valid_drops = [
+        drop for drop in all_drops if rights.may_extend_ancestry(drop.record, authors.get(drop.about))
+    ]
     return rights, valid_drops, VersionHistory(versions, valid_drops)
 
 
-def _after_erasures(
+def _apply_erasures(
     state: ItemState,
     history: VersionHistory,
-    counting: dict[Cid, Record],
+    valid_versions: dict[Cid, Record],
     admin_drops: Sequence[Drop],
     rights: Rights,
 ) -> tuple[ItemState, dict[Cid, Record]]:
     """Find the end or the level of a circle's item, and the versions that still count."""
     placeholders = {
         cid: version
-        for cid, version in counting.items()
-        if body_of(version).ended and version.item is not None and rights.is_admins(version)
+        for cid, version in valid_versions.items()
+        if body_of(version).ended and version.item is not None and rights.is_by_admin(version)
     }
     endings = [body_of(version).ended for version in placeholders.values()]
     if ended := min(filter(None, (*endings, *(drop.ended for drop in admin_drops))), default=None):
         return state._replace(ended=ended), placeholders
-    levels = inherit_levels(history, stated_levels(counting.values(), admin_drops))
+    levels = inherit_levels(history, stated_levels(valid_versions.values(), admin_drops))
     if not levels:
-        return state, counting
-    late = find_late(history, counting, levels)
-    level, hidden = max((levels[cid] for cid in counting), default=0), set(late)
-    state = state._replace(level=level, cleaned=max(levels.values()), late=late)
-    return state, {cid: version for cid, version in counting.items() if cid not in hidden}
+        return state, valid_versions
+    late = find_late_versions(history, valid_versions, levels)
+    level, late_ids = max((levels[cid] for cid in valid_versions), default=0), set(late)
+    state = state._replace(level=level, max_level=max(levels.values()), late_versions=late)
+    return state, {cid: version for cid, version in valid_versions.items() if cid not in late_ids}
 
 
-def _is_readable(history: RecentHistory, known: Knowledge, cid: Cid) -> bool:
-    return history.counts(cid) and known.has_text(history.versions[cid])
+def _is_readable(history: RecentHistory, context: ItemContext, cid: Cid) -> bool:
+    return history.is_valid(cid) and context.has_text(history.versions[cid])
 
 
-def _with_readable(
-    state: ItemState, history: RecentHistory, readable: list[Cid], known: Knowledge
+def _with_text_merge(
+    state: ItemState, history: RecentHistory, readable: list[Cid], context: ItemContext
 ) -> ItemState:
     """Merge the newest versions that have their texts, or else the heads."""
-    shown = sorted(readable or state.heads, key=history.age, reverse=True)
+    versions = sorted(readable or state.heads, key=history.sort_key, reverse=True)
     missing = set(state.heads).difference(readable)
-    return state._replace(wording=_merged(history, shown, shown[0], missing, known.has_text))
+    return state._replace(
+        text_merge=_merge_versions(history, versions, versions[0], missing, context.has_text)
+    )
 
 
 def _is_plain_edit(state: ItemState, version: Record, rights: Rights) -> bool:
@@ -260,117 +294,127 @@ def _is_plain_edit(state: ItemState, version: Record, rights: Rights) -> bool:
     return (
         bool(state.heads)
         and (version.kind, version.audience) == (state.kind, state.audience)
-        and (rights.known.first_author is not None or keeps_owner)
-        and version.id not in state.expected
-        and not (state.has_notice or is_notice(version))
-        and not (state.ended or state.late or body_of(version).ended or resembles_placeholder(version))
-        and stated_level(version) <= state.level == state.cleaned
-        and ATTACHED not in version.extra
+        and (rights.context.first_author is not None or keeps_owner)
+        and version.id not in state.missing_replaced
+        and not (state.has_move_notice or is_move_notice(version))
+        and not (
+            state.ended or state.late_versions or body_of(version).ended or resembles_placeholder(version)
+        )
+        and stated_level(version) <= state.level == state.max_level
+        and ATTACHED_FIELD not in version.extra
         and rights.may_change(version)
     )
 
 
-def _is_owners_notice(version: Record, rights: Rights) -> bool:
-    return version.author == rights.owner and is_notice(version)
+def _is_owners_move_notice(version: Record, rights: Rights) -> bool:
+    return version.author == rights.owner and is_move_notice(version)
 
 
-def _heads(history: VersionHistory, versions: Mapping[Cid, Record], rights: Rights) -> list[Cid]:
+def _find_heads(history: VersionHistory, versions: Mapping[Cid, Record], rights: Rights) -> list[Cid]:
     groups: dict[object, list[Record]] = {}
-    for one in versions.values():
-        groups.setdefault(rights.replacer(one), []).append(one)
+    for version in versions.values():
+        groups.setdefault(rights.replacement_group(version), []).append(version)
     replaced = {
         cid
         for group in groups.values()
-        for cid in history.before(one.id for one in group)
+        for cid in history.ancestors_of(version.id for version in group)
         if cid in versions and rights.may_replace(group[0], versions[cid])
     }
-    return sorted(versions.keys() - replaced, key=history.age, reverse=True)
+    return sorted(versions.keys() - replaced, key=history.sort_key, reverse=True)
 
 
-def _wording(
+def _compute_text_merge(
     history: VersionHistory,
     heads: list[Cid],
-    counting: Mapping[Cid, Record],
-    valid: Sequence[Drop],
+    valid_versions: Mapping[Cid, Record],
+    valid_drops: Sequence[Drop],
     rights: Rights,
-) -> Wording:
-    has_text, readable = rights.known.has_text, heads
-    missing = {cid for cid in heads if not has_text(counting[cid])}
+) -> TextMerge:
+    has_text, readable = rights.context.has_text, heads
+    missing = {cid for cid in heads if not has_text(valid_versions[cid])}
     if missing and rights.in_circle:
-        there = {
-            cid: one for cid, one in counting.items() if has_text(one) and not _is_owners_notice(one, rights)
+        with_text = {
+            cid: version
+            for cid, version in valid_versions.items()
+            if has_text(version) and not _is_owners_move_notice(version, rights)
         }
-        readable = _heads(history, there, rights) or heads
-    by_admins = {one.about for one in valid if rights.in_circle and rights.known.has_admin_right(one.record)}
-    kept = {one.about for one in valid}
+        readable = _find_heads(history, with_text, rights) or heads
+    admin_survivors = {
+        drop.about for drop in valid_drops if rights.in_circle and rights.context.has_admin_right(drop.record)
+    }
+    survivors = {drop.about for drop in valid_drops}
 
-    def lead(head: Cid) -> tuple[int, int, tuple[int, bytes]]:
+    def leader_rank(head: Cid) -> tuple[int, int, tuple[int, bytes]]:
         # A head that missed an erasure may have the erased words.
-        past = history.upto([head]) if kept else set()
-        return len(by_admins & past), len(kept & past), history.age(head)
+        ancestors = history.upto([head]) if survivors else set()
+        return len(admin_survivors & ancestors), len(survivors & ancestors), history.sort_key(head)
 
-    return _merged(history, readable, max(readable, key=lead), missing, has_text)
+    return _merge_versions(history, readable, max(readable, key=leader_rank), missing, has_text)
 
 
-def _merged(
+def _merge_versions(
     history: VersionHistory,
     readable: Sequence[Cid],
     leader: Cid,
     missing: set[Cid],
     has_text: Callable[[Record], bool],
-) -> Wording:
-    wording = history.wording(readable, leader, has_text)
-    return wording._replace(awaited=tuple(sorted(missing.union(wording.awaited).difference(wording.merged))))
+) -> TextMerge:
+    text_merge = history.merge_heads(readable, leader, has_text)
+    return text_merge._replace(
+        awaited=tuple(sorted(missing.union(text_merge.awaited).difference(text_merge.merged)))
+    )
 
 
-def _positions(
-    history: VersionHistory, order: Sequence[Cid], counting: Mapping[Cid, Record]
+def _compute_positions(
+    history: VersionHistory, order: Sequence[Cid], valid_versions: Mapping[Cid, Record]
 ) -> dict[Cid, Position]:
-    found: dict[Cid, Position] = {}
+    positions: dict[Cid, Position] = {}
     for cid in order:
         parents = history.parents[cid]
-        found[cid] = max((found[one] for one in parents if one in found), default=Position())
-        if cid in counting:
-            is_first = not any(one in counting for one in counting[cid].replaces)
-            found[cid] = _position(counting[cid], found[cid], is_first=is_first)
-    return found
+        positions[cid] = max(
+            (positions[parent] for parent in parents if parent in positions), default=Position()
+        )
+        if cid in valid_versions:
+            is_first = not any(parent in valid_versions for parent in valid_versions[cid].replaces)
+            positions[cid] = _position_of(valid_versions[cid], positions[cid], is_first=is_first)
+    return positions
 
 
-def _position(version: Record, before: Position, *, is_first: bool) -> Position:
+def _position_of(version: Record, inherited_position: Position, *, is_first: bool) -> Position:
     """Find a version's setting. `is_first`: it replaces no held version, so it may not be a move."""
     body = body_of(version)
-    if body.path is None or (body.placed is None and body.path == before.path):
-        return before
+    if body.path is None or (body.placed is None and body.path == inherited_position.path):
+        return inherited_position
     if body.placed is not None:
         time = min(body.placed, version.time)
     else:
-        time = 0 if is_first else max(version.time, before.time + 1)
-    return max(before, Position(time, version.id, body.path, body.rank))
+        time = 0 if is_first else max(version.time, inherited_position.time + 1)
+    return max(inherited_position, Position(time, version.id, body.path, body.rank))
 
 
-def _placements(records: Sequence[Record], rights: Rights) -> tuple[Position, Trash]:
+def _resolve_placements(records: Sequence[Record], rights: Rights) -> tuple[Position, TrashSetting]:
     """Find the settings that count among `place` records, which are oldest first."""
-    placed, trash = Position(), Trash()
+    position, trash = Position(), TrashSetting()
     for record in records:
         if not record.understood or record.audience != rights.audience:
             continue
-        said, may_change = read_placement(record), rights.may_change(record)
-        if said.path is not None and may_change:
-            placed = Position(record.time, record.id, said.path, said.rank)
+        placement, may_change = read_placement(record), rights.may_change(record)
+        if placement.path is not None and may_change:
+            position = Position(record.time, record.id, placement.path, placement.rank)
         # Any writer of the circle may restore.
-        may_trash = may_change or not said.trash
+        may_trash = may_change or not placement.trash
         if not rights.in_circle:
-            may_trash = rights.governs(record) and bool(said.batch or not said.trash)
-        if said.trash is not None and may_trash:
-            trash = Trash(record.time, record.id, record.author, said.trash)
-    return placed, trash
+            may_trash = rights.is_by_owner_or_admin(record) and bool(placement.batch or not placement.trash)
+        if placement.trash is not None and may_trash:
+            trash = TrashSetting(record.time, record.id, record.author, placement.trash)
+    return position, trash
 
 
-def _names(newest_first: Iterable[Record]) -> tuple[bytes, ...]:
-    found: dict[bytes, None] = {}
+def _collect_name_hashes(newest_first: Iterable[Record]) -> tuple[bytes, ...]:
+    hashes: dict[bytes, None] = {}
     seen = set[tuple[object, ...]]()
     for body in map(body_of, newest_first):
-        if (said := (body.title, body.name, body.formerly)) not in seen and len(found) < _MAX_NAMES:
-            seen.add(said)
-            found |= dict.fromkeys((*names_of(body), *former_names(body.formerly)))
-    return tuple(found)[:_MAX_NAMES]
+        if (name_fields := (body.title, body.name, body.formerly)) not in seen and len(hashes) < _MAX_NAMES:
+            seen.add(name_fields)
+            hashes |= dict.fromkeys((*name_hashes_of(body), *split_former_names(body.formerly)))
+    return tuple(hashes)[:_MAX_NAMES]

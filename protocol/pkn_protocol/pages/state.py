@@ -21,7 +21,7 @@ class Position(NamedTuple):
     rank: str | None = None
 
 
-class Trash(NamedTuple):
+class TrashSetting(NamedTuple):
     """A setting of the trash, with the heads that its author saw. The greatest counts."""
 
     time: int = -1
@@ -30,13 +30,13 @@ class Trash(NamedTuple):
     heads: tuple[Cid, ...] = ()
 
 
-class Wording(NamedTuple):
+class TextMerge(NamedTuple):
     """The versions that readers see as one text, with its title and tags."""
 
     plan: MergePlan[Cid] = ()
     title: str = ""
     tags: tuple[str, ...] = ()
-    beside: tuple[Cid, ...] = ()
+    unmerged: tuple[Cid, ...] = ()
     """The current versions that cannot be merged into the text, newest first."""
     awaited: tuple[Cid, ...] = ()
     """The versions whose missing texts would change the text."""
@@ -52,36 +52,36 @@ class ItemState(NamedTuple):
 
     item: Cid
     owner: AuthorId | None = None
-    begun_by: AuthorId | None = None
+    creator: AuthorId | None = None
     """The owner, or else the author of the oldest version that counts. It gives no right."""
-    begun: int = 0
+    created_at: int = 0
     """The time of the oldest version that counts."""
     audience: str | None = None
     kind: str = ""
     heads: tuple[Cid, ...] = ()
     """Newest first. An item whose place another has taken has none."""
-    wording: Wording = Wording()
-    stated: Position = Position()
+    text_merge: TextMerge = TextMerge()
+    head_position: Position = Position()
     """The greatest setting among the heads."""
-    placed: Position = Position()
+    placed_position: Position = Position()
     """The greatest setting among the `place` records."""
-    trash: Trash = Trash()
-    was: tuple[Cid, ...] = ()
+    trash: TrashSetting = TrashSetting()
+    earlier_items: tuple[Cid, ...] = ()
     editors: str | None = None
-    names: tuple[bytes, ...] = ()
+    name_hashes: tuple[bytes, ...] = ()
     """Hashes of its titles and file names, the latest first."""
     is_attached: bool = False
-    expected: tuple[Cid, ...] = ()
+    missing_replaced: tuple[Cid, ...] = ()
     """The missing versions that a drop says were replaced."""
-    has_notice: bool = False
+    has_move_notice: bool = False
     """The owner has written a notice of a move. The heads need not follow it, nor all that it follows."""
     ended: str | None = None
     """An admin has "erased" or "moved" the item. Its heads are only placeholders, and in the trash."""
     level: int = 0
     """The level of the heads. Each erasure of words raises it."""
-    cleaned: int = 0
+    max_level: int = 0
     """The greatest level that any record states. It is above `level` while a version is on its way."""
-    late: tuple[Cid, ...] = ()
+    late_versions: tuple[Cid, ...] = ()
     """The versions that missed an erasure of words, newest first. They do not count."""
 
     @property
@@ -91,7 +91,7 @@ class ItemState(NamedTuple):
 
     @property
     def position(self) -> Position:
-        return max(self.stated, self.placed)
+        return max(self.head_position, self.placed_position)
 
     @property
     def path(self) -> str | None:
@@ -103,22 +103,27 @@ class ItemState(NamedTuple):
         return bool(self.heads) and (self.ended is not None or set(self.heads) <= set(self.trash.heads))
 
     @property
-    def lead(self) -> Cid | None:
+    def main_head(self) -> Cid | None:
         """The head that stands for the item in lists, trees and references."""
-        return next((one for one in (*self.wording.merged, *self.heads) if one in self.heads), None)
+        return next(
+            (version for version in (*self.text_merge.merged, *self.heads) if version in self.heads), None
+        )
 
     @property
-    def readable(self) -> tuple[Cid, ...]:
+    def readable_versions(self) -> tuple[Cid, ...]:
         """The current versions for a reader. Earlier ones stand in for a head whose text is on its way."""
-        shown = (*self.wording.merged, *self.wording.beside)
-        return tuple(dict.fromkeys((*(one for one in self.heads if one in shown), *shown)))
+        current = (*self.text_merge.merged, *self.text_merge.unmerged)
+        return tuple(dict.fromkeys((*(head for head in self.heads if head in current), *current)))
 
     @property
     def lineage(self) -> tuple[Cid, ...]:
-        """The `was` of an item that takes this one's place. Of too many, the first and the latest stay."""
-        ids = tuple(dict.fromkeys((self.item, *self.was)))
+        """The `earlier_items` of an item that takes this one's place.
+
+        Of too many, the first and the latest stay.
+        """
+        ids = tuple(dict.fromkeys((self.item, *self.earlier_items)))
         return ids if len(ids) <= EARLIER_ITEMS else (*ids[: EARLIER_ITEMS - 1], ids[-1])
 
     def is_current(self, version: Cid) -> bool:
         """Tell whether a reader of this version is to get the item's text."""
-        return version == self.lead or version in self.wording.merged
+        return version == self.main_head or version in self.text_merge.merged

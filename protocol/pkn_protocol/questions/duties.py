@@ -11,10 +11,10 @@ from dataclasses import field
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.questions.crossing import first_above, onward_posts
+from pkn_protocol.questions.crossing import find_up_thread, onward_posts
 from pkn_protocol.questions.facts import KnownPeople, Post, Side
-from pkn_protocol.questions.state import state_of
-from pkn_protocol.questions.thread import surplus_copies
+from pkn_protocol.questions.state import question_status_of
+from pkn_protocol.questions.thread import duplicate_copies
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
@@ -26,13 +26,13 @@ MAX_COPIES = 6 * MAX_ANSWERS
 PRIVATE = "private"
 
 
-class Tie(NamedTuple):
-    """The go-between's own word that a referral passes on the version `quoted`.
+class ReferralBinding(NamedTuple):
+    """The go-between's own word that a referral passes on the version `quoted_version`.
 
     The device `signer` carries its comments. `report` is her status `referred`.
     """
 
-    quoted: Cid
+    quoted_version: Cid
     signer: DeviceId
     report: Post | None
 
@@ -43,25 +43,25 @@ class ReferralCandidate:
 
     side: Side
     own_versions: tuple[Record, ...] = ()
-    written: frozenset[Cid] = frozenset()
+    copied_versions: frozenset[Cid] = frozenset()
     """The versions of comments that this device has copied for it."""
 
 
 @value_class
-class Carried:
+class CarriedQuestion:
     """A question with the user's referrals of it."""
 
     question: Side
-    passages: tuple[ReferralCandidate, ...]
+    referrals: tuple[ReferralCandidate, ...]
     retracted: frozenset[Cid] = frozenset()
     """The originals of the user's copies that their writers have retracted."""
     forbidden: frozenset[Cid] = frozenset()
     """The originals whose copies a person has deleted."""
-    copy_names: Mapping[Cid, Cid] = field(default_factory=dict)
+    last_copy_ids: Mapping[Cid, Cid] = field(default_factory=dict)
     """For each original, the name of the user's copy that was here last."""
 
 
-class Copy(NamedTuple):
+class CopyDuty(NamedTuple):
     """The duty to copy a comment from `source` to `target`. Its enclosure is for `reader`."""
 
     original: Post
@@ -70,10 +70,10 @@ class Copy(NamedTuple):
     about: Cid
     reader: AuthorId
     via: Cid
-    earlier: Post | None
+    existing_copy: Post | None
 
 
-class Report(NamedTuple):
+class ReportDuty(NamedTuple):
     """The duty to write a status on `side`."""
 
     side: Side
@@ -82,96 +82,106 @@ class Report(NamedTuple):
     base: tuple[Cid, ...] = ()
 
 
-class Retract(NamedTuple):
+class RetractDuty(NamedTuple):
     """The duty to retract a referral, a copy or a status."""
 
-    name: Cid
+    record_id: Cid
     audience: str | None
 
 
-class Forbid(NamedTuple):
+class ForbidDuty(NamedTuple):
     """The duty to retract a copy that a person has deleted, so that no device copies its original again."""
 
-    name: Cid
+    copy_id: Cid
     side: Side
     original: Cid
 
 
-Duty = Copy | Report | Retract | Forbid
+Duty = CopyDuty | ReportDuty | RetractDuty | ForbidDuty
 
 
-def tie_of(question: Side, passage: ReferralCandidate, me: AuthorId) -> Tie | None:
+def find_binding(question: Side, candidate: ReferralCandidate, me: AuthorId) -> ReferralBinding | None:
     """Tie a referral to its question. A team's admin can edit it, so only the user's own records count."""
-    reports = (post for post in _own_statuses(question, me, passage) if post.comment.status == REFERRED)
+    reports = (post for post in _own_statuses(question, me, candidate) if post.comment.status == REFERRED)
     # A private one only stands in for the status that the asker got.
     report = min(reports, key=lambda post: post.record.audience == PRIVATE, default=None)
-    versions = sorted(filter(referral_in, passage.own_versions), key=lambda record: (record.time, record.id))
+    versions = sorted(
+        filter(referral_in, candidate.own_versions), key=lambda record: (record.time, record.id)
+    )
     if report is not None:
         signer = versions[-1].by if versions else report.record.by
-        return Tie(report.comment.base[1], signer, report)
+        return ReferralBinding(report.comment.base[1], signer, report)
     first = body_of(versions[0]) if versions else None
     if first is None or first.derived_from is None or first.links[:1] != (question.item,):
         return None
-    return Tie(first.derived_from, versions[-1].by, None)
+    return ReferralBinding(first.derived_from, versions[-1].by, None)
 
 
-def duties_of(carried: Carried, people: KnownPeople, device: DeviceId) -> list[Duty]:
+def plan_duties(carried: CarriedQuestion, people: KnownPeople, device: DeviceId) -> list[Duty]:
     """List what this device has to write so that the held records are those that should exist."""
-    return list(_Planner(carried, people, device).duties())
+    return list(_DutyPlanner(carried, people, device).plan())
 
 
-class _Planner:
-    def __init__(self, carried: Carried, people: KnownPeople, device: DeviceId) -> None:
+class _DutyPlanner:
+    def __init__(self, carried: CarriedQuestion, people: KnownPeople, device: DeviceId) -> None:
         self._carried = carried
         self._question = carried.question
         self._people = people
         self._device = device
-        self._sides = (carried.question, *(passage.side for passage in carried.passages))
-        self._surplus = {name: stays for side in self._sides for name, stays in surplus_copies(side).items()}
+        self._sides = (carried.question, *(candidate.side for candidate in carried.referrals))
+        self._duplicates = {
+            comment_id: oldest_copy
+            for side in self._sides
+            for comment_id, oldest_copy in duplicate_copies(side).items()
+        }
         self._own_copies = [
             (original, post)
             for side in self._sides
             for post in side.posts.values()
             if post.author == people.me and (original := original_of(post.record))
         ]
-        self._copy_of = {name: post for name, post in self._own_copies if post.name not in self._surplus}
-        self._versions = {cid: record for side in self._sides for cid, record in side.by_id.items()}
-        self._posts = {name: post for side in self._sides for name, post in side.posts.items()}
+        self._copy_by_original = {
+            comment_id: post
+            for comment_id, post in self._own_copies
+            if post.comment_id not in self._duplicates
+        }
+        self._versions = {cid: record for side in self._sides for cid, record in side.comments_by_id.items()}
+        self._posts = {comment_id: post for side in self._sides for comment_id, post in side.posts.items()}
 
-    def duties(self) -> Iterator[Duty]:
-        renewable: set[Cid] = set()
-        for passage in self._carried.passages:
-            tie = tie_of(self._question, passage, self._people.me)
-            if self._must_end(passage, tie):
-                yield Retract(passage.side.item, passage.side.audience)
+    def plan(self) -> Iterator[Duty]:
+        being_copied: set[Cid] = set()
+        for candidate in self._carried.referrals:
+            binding = find_binding(self._question, candidate, self._people.me)
+            if self._must_retract(candidate, binding):
+                yield RetractDuty(candidate.side.item, candidate.side.audience)
                 continue
-            if tie is None or self._question.version is None or self._question.has_ended:
+            if binding is None or self._question.version is None or self._question.has_ended:
                 continue
-            yield from self._reports(passage, tie)
-            copies = self._copies(passage) if self._is_open(passage.side) else []
-            renewable.update(copy.original.name for copy in copies if isinstance(copy, Copy))
-            if self._acts_for(tie.signer):
+            yield from self._plan_reports(candidate, binding)
+            copies = self._plan_copies(candidate) if self._is_open(candidate.side) else []
+            being_copied.update(copy.original.comment_id for copy in copies if isinstance(copy, CopyDuty))
+            if self._acts_for(binding.signer):
                 yield from copies
         for original, copy in self._own_copies:
-            if original not in renewable or copy.name in self._surplus:
-                yield from self._retraction(original, copy)
+            if original not in being_copied or copy.comment_id in self._duplicates:
+                yield from self._plan_retraction(original, copy)
 
     def _acts_for(self, signer: DeviceId) -> bool:
         """Tell whether this device does the work of `signer`. All others take over from a removed one."""
         return signer == self._device or (self._people.me, signer) in self._people.removed
 
-    def _must_end(self, passage: ReferralCandidate, tie: Tie | None) -> bool:
+    def _must_retract(self, candidate: ReferralCandidate, binding: ReferralBinding | None) -> bool:
         question = self._question
-        referral = passage.side
+        referral = candidate.side
         if referral.version is None or referral.has_ended:
             return False
         if question.has_ended:
             # The question's end has deleted `referred`, and an erasure may have dropped the user's version.
-            return tie is not None or not passage.own_versions
-        if tie is None:
+            return binding is not None or not candidate.own_versions
+        if binding is None:
             return False
         # The trash must not destroy the notes that the asker got, and these go with the referral.
-        return tie.quoted in question.dropped or (
+        return binding.quoted_version in question.dropped or (
             question.is_trashed and not self._has_brought_notes(referral)
         )
 
@@ -186,65 +196,71 @@ class _Planner:
                 return True
         return False
 
-    def _reaches_asker(self) -> bool:
+    def _can_reach_asker(self) -> bool:
         question = self._question
         return question.audience not in self._people.left and question.owner not in self._people.blocked
 
-    def _reaches_recipient(self, referral: Side) -> bool:
+    def _can_reach_recipient(self, referral: Side) -> bool:
         audience = referral.audience or ""
         if person := only_member(audience):
             return self._people.steps.get(person) == 1
         return audience in self._people.circles
 
     def _is_open(self, referral: Side) -> bool:
-        return not referral.has_ended and self._reaches_asker() and self._reaches_recipient(referral)
+        return not referral.has_ended and self._can_reach_asker() and self._can_reach_recipient(referral)
 
-    def _reports(self, passage: ReferralCandidate, tie: Tie) -> Iterator[Duty]:
+    def _plan_reports(self, candidate: ReferralCandidate, binding: ReferralBinding) -> Iterator[Duty]:
         question = self._question
-        referral = passage.side
+        referral = candidate.side
         me = self._people.me
         if referral.version is None and not referral.has_ended:
             return
-        base = (referral.item, tie.quoted)
-        if tie.report is None and self._acts_for(tie.signer):
+        base = (referral.item, binding.quoted_version)
+        if binding.report is None and self._acts_for(binding.signer):
             # Release 0.7 wrote none. The user was not told then that the asker would learn of it.
-            yield Report(question, REFERRED, PRIVATE, base)
-        is_over = referral.has_ended or not self._reaches_recipient(referral)
-        wanted = None
-        if is_over and question.owner and self._asker_knows(referral, tie):
-            wanted = Report(question, ENDED, circle_of_one(question.owner), base)
-        ends = [post for post in _own_statuses(question, me, passage) if post.comment.status == ENDED]
-        yield from self._only(wanted, ends, tie)
+            yield ReportDuty(question, REFERRED, PRIVATE, base)
+        is_over = referral.has_ended or not self._can_reach_recipient(referral)
+        end_report = None
+        if is_over and question.owner and self._is_known_to_asker(referral, binding):
+            end_report = ReportDuty(question, ENDED, circle_of_one(question.owner), base)
+        end_statuses = [
+            post for post in _own_statuses(question, me, candidate) if post.comment.status == ENDED
+        ]
+        yield from self._reconcile_status(end_report, end_statuses, binding)
         if not is_over:
             reported = [post for post in referral.statuses if post.author == me]
-            yield from self._only(self._news_for(referral), reported, tie)
+            yield from self._reconcile_status(self._current_status_report(referral), reported, binding)
 
-    def _asker_knows(self, referral: Side, tie: Tie) -> bool:
+    def _is_known_to_asker(self, referral: Side, binding: ReferralBinding) -> bool:
         if self._question.owner is None or self._people.steps.get(self._question.owner) != 1:
             return False
-        if tie.report and tie.report.record.audience != PRIVATE:
+        if binding.report and binding.report.record.audience != PRIVATE:
             return True
         return any(copy.comment.via in (None, referral.item) for _, copy in self._own_copies)
 
-    def _news_for(self, referral: Side) -> Report | None:
-        if not self._reaches_asker():
-            return Report(referral, ENDED, referral.audience or "")
-        state = state_of(self._question, self._people)
-        return None if state.waits else Report(referral, state.value, referral.audience or "")
+    def _current_status_report(self, referral: Side) -> ReportDuty | None:
+        if not self._can_reach_asker():
+            return ReportDuty(referral, ENDED, referral.audience or "")
+        state = question_status_of(self._question, self._people)
+        return None if state.is_unresolved else ReportDuty(referral, state.value, referral.audience or "")
 
-    def _only(self, wanted: Report | None, reports: Sequence[Post], tie: Tie) -> Iterator[Duty]:
+    def _reconcile_status(
+        self, desired: ReportDuty | None, reports: Sequence[Post], binding: ReferralBinding
+    ) -> Iterator[Duty]:
         """Leave only the wanted status. Each device ends its own, so two that disagree do not take turns."""
-        stale = [post for post in reports if wanted is None or post.comment.status != wanted.status]
+        stale = [post for post in reports if desired is None or post.comment.status != desired.status]
         yield from (
-            Retract(post.name, post.record.audience) for post in stale if self._acts_for(post.record.by)
+            RetractDuty(post.comment_id, post.record.audience)
+            for post in stale
+            if self._acts_for(post.record.by)
         )
-        if wanted and len(stale) == len(reports) and self._acts_for(tie.signer):
-            yield wanted
+        if desired and len(stale) == len(reports) and self._acts_for(binding.signer):
+            yield desired
 
-    def _copies(self, passage: ReferralCandidate) -> list[Copy | Forbid]:
+    def _plan_copies(self, candidate: ReferralCandidate) -> list[CopyDuty | ForbidDuty]:
         """Plan the copies of one referral, in both directions."""
         question = self._question
-        referral = passage.side
+        referral = candidate.side
         asker = self._question.owner
         if asker is None:
             return []
@@ -252,64 +268,72 @@ class _Planner:
             post.author for post in referral.posts.values()
         }
         answers = {
-            name: post
+            comment_id: post
             for person in sorted(writers - {asker})
             if self._people.steps.get(person) == 1
-            for name, post in onward_posts(referral, person).items()
+            for comment_id, post in onward_posts(referral, person).items()
         }
         replies = onward_posts(question, asker)
-        twins = {original: copy.name for original, copy in self._copy_of.items()}
-        twins |= {copy.name: original for original, copy in self._own_copies}
-        ways = [(post, referral, question, asker) for post in answers.values()]
+        counterparts = {original: copy.comment_id for original, copy in self._copy_by_original.items()}
+        counterparts |= {copy.comment_id: original for original, copy in self._own_copies}
+        routes = [(post, referral, question, asker) for post in answers.values()]
         for reply in replies.values():
-            copy = first_above(question, reply.name, lambda post: post.name not in replies)
-            if copy and (answer := answers.get(twins.get(copy.name, copy.name))):
-                ways.append((reply, question, referral, answer.author))
-        due: list[Copy | Forbid] = []
-        for post, source, target, reader in ways:
-            earlier = self._copy_of.get(post.name)
+            copy = find_up_thread(question, reply.comment_id, lambda post: post.comment_id not in replies)
+            if copy and (answer := answers.get(counterparts.get(copy.comment_id, copy.comment_id))):
+                routes.append((reply, question, referral, answer.author))
+        duties: list[CopyDuty | ForbidDuty] = []
+        for post, source, target, reader in routes:
+            existing_copy = self._copy_by_original.get(post.comment_id)
             parent = post.comment.about
-            if post.name in self._carried.forbidden or target.version is None:
+            if post.comment_id in self._carried.forbidden or target.version is None:
                 continue
-            if earlier is None and (deleted := self._deleted_copy(post, target, passage)):
-                due.append(Forbid(deleted, target, post.name))
+            if existing_copy is None and (deleted := self._find_deleted_copy(post, target, candidate)):
+                duties.append(ForbidDuty(deleted, target, post.comment_id))
                 continue
-            is_copied = post.record.id in passage.written or (earlier and not self._is_behind(earlier, post))
-            is_crossing = (parent in answers or parent in replies) and parent not in self._carried.forbidden
-            waits_for_parent = earlier is None and is_crossing and parent not in twins
+            is_copied = post.record.id in candidate.copied_versions or (
+                existing_copy and not self._is_outdated(existing_copy, post)
+            )
+            is_parent_forwarded = (
+                parent in answers or parent in replies
+            ) and parent not in self._carried.forbidden
+            waits_for_parent = existing_copy is None and is_parent_forwarded and parent not in counterparts
             if not is_copied and not waits_for_parent:
-                about = twins.get(parent, target.version.id)
-                due.append(Copy(post, source, target, about, reader, referral.item, earlier))
-        return due[: max(MAX_COPIES - self._count_copies(passage), 0)]
+                about = counterparts.get(parent, target.version.id)
+                duties.append(CopyDuty(post, source, target, about, reader, referral.item, existing_copy))
+        return duties[: max(MAX_COPIES - self._count_copies(candidate), 0)]
 
-    def _count_copies(self, passage: ReferralCandidate) -> int:
-        own = (record for record in self._versions.values() if record.author == self._people.me)
-        ways = Counter(getattr(record.body, "via", None) for record in own)
-        return max(len(passage.written), ways[passage.side.item])
+    def _count_copies(self, candidate: ReferralCandidate) -> int:
+        own_records = (record for record in self._versions.values() if record.author == self._people.me)
+        copies_by_referral = Counter(getattr(record.body, "via", None) for record in own_records)
+        return max(len(candidate.copied_versions), copies_by_referral[candidate.side.item])
 
-    def _deleted_copy(self, original: Post, target: Side, passage: ReferralCandidate) -> Cid | None:
+    def _find_deleted_copy(self, original: Post, target: Side, candidate: ReferralCandidate) -> Cid | None:
         """Name the copy of a comment that was here, and that no rule of the relay has ended."""
-        name = self._carried.copy_names.get(original.name)
-        return name if name in target.dropped or original.record.id in passage.written else None
+        copy_id = self._carried.last_copy_ids.get(original.comment_id)
+        return (
+            copy_id if copy_id in target.dropped or original.record.id in candidate.copied_versions else None
+        )
 
-    def _is_behind(self, copy: Post, original: Post) -> bool:
+    def _is_outdated(self, copy: Post, original: Post) -> bool:
         """Tell whether a copy has an earlier version of a comment. A missing version may be a later one."""
         copied = copy.comment.base[-1]
         current = original.record
         is_earlier = copied in self._versions or copied in current.replaces or current.time > copy.record.time
         return copied != current.id and is_earlier
 
-    def _retraction(self, name: Cid, copy: Post) -> Iterator[Retract]:
-        original = self._posts.get(name)
+    def _plan_retraction(self, original_id: Cid, copy: Post) -> Iterator[RetractDuty]:
+        original = self._posts.get(original_id)
         is_dropped = any(not side.dropped.isdisjoint(copy.comment.base) for side in self._sides)
-        is_gone = original is None and (name in self._carried.retracted or is_dropped)
-        is_stale = copy.name in self._surplus or (original is not None and self._is_behind(copy, original))
-        if is_gone or (is_stale and self._acts_for(copy.record.by)):
-            yield Retract(copy.name, copy.record.audience)
+        is_deleted = original is None and (original_id in self._carried.retracted or is_dropped)
+        is_stale = copy.comment_id in self._duplicates or (
+            original is not None and self._is_outdated(copy, original)
+        )
+        if is_deleted or (is_stale and self._acts_for(copy.record.by)):
+            yield RetractDuty(copy.comment_id, copy.record.audience)
 
 
-def _own_statuses(question: Side, me: AuthorId, passage: ReferralCandidate) -> Iterator[Post]:
+def _own_statuses(question: Side, me: AuthorId, candidate: ReferralCandidate) -> Iterator[Post]:
     for post in question.statuses:
         base = post.comment.base
-        if post.author == me and len(base) == 2 and base[0] == passage.side.item:
+        if post.author == me and len(base) == 2 and base[0] == candidate.side.item:
             yield post

@@ -45,9 +45,9 @@ class KnownPeople(Protocol):
 
 
 class Post(NamedTuple):
-    """A comment in its current version. `name` and `time` are those of its first version."""
+    """A comment in its current version. `comment_id` and `time` are those of its first version."""
 
-    name: Cid
+    comment_id: Cid
     time: int
     record: Record
     comment: Comment
@@ -67,7 +67,7 @@ class Side:
     owner: AuthorId | None = None
     comments: tuple[Record, ...] = ()
     """All versions that have effect, in any order."""
-    arrivals: Mapping[Cid, int] = field(default_factory=dict)
+    arrival_times: Mapping[Cid, int] = field(default_factory=dict)
     """When each comment arrived. No mark counts as later than that."""
     dropped: frozenset[Cid] = frozenset()
     """The versions and comments that a drop has deleted."""
@@ -88,28 +88,30 @@ class Side:
         return self.version is not None and isinstance(self.version.body, Item) and self.version.body.relays
 
     @cached_property
-    def by_id(self) -> Mapping[Cid, Record]:
+    def comments_by_id(self) -> Mapping[Cid, Record]:
         return {record.id: record for record in self.comments}
 
     @cached_property
     def posts(self) -> Mapping[Cid, Post]:
         """The current comments by name, oldest first, without statuses."""
-        return {post.name: post for post in self._current if post.comment.status is None}
+        return {post.comment_id: post for post in self._current_posts if post.comment.status is None}
 
     @cached_property
     def statuses(self) -> tuple[Post, ...]:
         """The reports of go-betweens, oldest first."""
-        return tuple(post for post in self._current if post.comment.status is not None)
+        return tuple(post for post in self._current_posts if post.comment.status is not None)
 
     @cached_property
-    def _current(self) -> list[Post]:
-        replaced = {(record.author, old) for record in self.comments for old in record.replaces}
+    def _current_posts(self) -> list[Post]:
+        replaced = {
+            (record.author, replaced_id) for record in self.comments for replaced_id in record.replaces
+        }
         newest: dict[Cid, Post] = {}
         for record in sorted(self.comments, key=lambda record: (record.time, record.id)):
-            name = record.replaces[0] if record.replaces else record.id
-            first = self.by_id.get(name, record)
+            comment_id = record.replaces[0] if record.replaces else record.id
+            first = self.comments_by_id.get(comment_id, record)
             # Nobody edits another person's comment by naming it.
-            counts = first.author == record.author and (record.author, record.id) not in replaced
-            if counts and isinstance(record.body, Comment):
-                newest[name] = Post(name, first.time, record, record.body)
-        return sorted(newest.values(), key=lambda post: (post.time, post.name))
+            is_current = first.author == record.author and (record.author, record.id) not in replaced
+            if is_current and isinstance(record.body, Comment):
+                newest[comment_id] = Post(comment_id, first.time, record, record.body)
+        return sorted(newest.values(), key=lambda post: (post.time, post.comment_id))

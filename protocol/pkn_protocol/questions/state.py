@@ -17,18 +17,18 @@ class QuestionStatus(StrEnum):
     CLOSED = "closed"
 
     @property
-    def waits(self) -> bool:
+    def is_unresolved(self) -> bool:
         return self in (QuestionStatus.OPEN, QuestionStatus.ANSWERED)
 
 
-class Choice(NamedTuple):
+class SolutionChoice(NamedTuple):
     """The asker's newest mark `solved`, with the answer that it names as that is now."""
 
     mark: Post
     answer: Post | None
 
     @property
-    def holds(self) -> bool:
+    def is_valid(self) -> bool:
         """An edit of the answer ends the mark, as its deletion does."""
         return self.answer is not None and self.mark.comment.base == (self.answer.record.id,)
 
@@ -38,15 +38,15 @@ class ForwardingReport(NamedTuple):
 
     carrier: AuthorId
     referral: Cid
-    quoted: Cid
+    quoted_version: Cid
     time: int
     has_ended: bool
 
 
-def state_of(side: Side, people: KnownPeople) -> QuestionStatus:
+def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
     """Compute the state of a question. A referral has its question's, as its go-between reports it."""
-    reported = reported_on(side)
-    if closings(side) or CLOSED in reported:
+    reported = reported_statuses(side)
+    if closing_marks(side) or CLOSED in reported:
         return QuestionStatus.CLOSED
     if solution_of(side) or SOLVED in reported:
         return QuestionStatus.SOLVED
@@ -64,52 +64,52 @@ def answers_on(side: Side, people: KnownPeople) -> list[Post]:
     ]
 
 
-def closings(side: Side) -> list[Post]:
-    return _marks(side, CLOSED)
+def closing_marks(side: Side) -> list[Post]:
+    return _asker_marks(side, CLOSED)
 
 
-def choice_of(side: Side) -> Choice | None:
+def solution_choice_of(side: Side) -> SolutionChoice | None:
     """Find the asker's choice of a solution. An earlier one does not return when the newest has ended."""
-    marks = _marks(side, SOLVED)
+    marks = _asker_marks(side, SOLVED)
     if not marks:
         return None
-    mark = max(marks, key=lambda post: (date_of(side, post), post.record.time, post.name))
-    chosen = mark.comment.base[0] if len(mark.comment.base) == 1 else None
-    version = side.by_id.get(chosen) if chosen else None
-    name = version.replaces[0] if version and version.replaces else chosen
-    return Choice(mark, side.posts.get(name) if name else None)
+    mark = max(marks, key=lambda post: (effective_time_of(side, post), post.record.time, post.comment_id))
+    chosen_version = mark.comment.base[0] if len(mark.comment.base) == 1 else None
+    version = side.comments_by_id.get(chosen_version) if chosen_version else None
+    answer_id = version.replaces[0] if version and version.replaces else chosen_version
+    return SolutionChoice(mark, side.posts.get(answer_id) if answer_id else None)
 
 
 def solution_of(side: Side) -> Post | None:
-    choice = choice_of(side)
-    return choice.answer if choice and choice.holds else None
+    choice = solution_choice_of(side)
+    return choice.answer if choice and choice.is_valid else None
 
 
-def date_of(side: Side, post: Post) -> int:
+def effective_time_of(side: Side, post: Post) -> int:
     """Date a mark. One from a clock that ran ahead must not outrank the later ones."""
-    return min(post.time, side.arrivals.get(post.name, post.time))
+    return min(post.time, side.arrival_times.get(post.comment_id, post.time))
 
 
-def reported_on(referral: Side) -> set[str]:
+def reported_statuses(referral: Side) -> set[str]:
     """Collect the statuses that a referral's own go-between has put on it."""
     if referral.referral is None:
         return set()
     return {post.comment.status or "" for post in referral.statuses if post.author == referral.owner}
 
 
-def progress_of(question: Side) -> list[ForwardingReport]:
+def forwarding_reports(question: Side) -> list[ForwardingReport]:
     """List the referrals that the statuses on a question report, oldest first."""
-    found: dict[tuple[AuthorId, Cid], ForwardingReport] = {}
+    reports: dict[tuple[AuthorId, Cid], ForwardingReport] = {}
     for post in question.statuses:
         status = post.comment.status
         base = post.comment.base
         if status not in (REFERRED, ENDED) or len(base) != 2:
             continue
         key = (post.author, base[0])
-        progress = found.get(key, ForwardingReport(post.author, base[0], base[1], post.time, has_ended=False))
-        found[key] = progress._replace(has_ended=progress.has_ended or status == ENDED)
-    return list(found.values())
+        report = reports.get(key, ForwardingReport(post.author, base[0], base[1], post.time, has_ended=False))
+        reports[key] = report._replace(has_ended=report.has_ended or status == ENDED)
+    return list(reports.values())
 
 
-def _marks(side: Side, mark: str) -> list[Post]:
+def _asker_marks(side: Side, mark: str) -> list[Post]:
     return [post for post in side.posts.values() if post.author == side.owner and post.comment.mark == mark]

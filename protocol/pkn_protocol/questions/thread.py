@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pkn_protocol.questions.facts import Post, Side
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment
-from pkn_protocol.records.referrals import ANSWERS, REPLIES, original_of
+from pkn_protocol.records.referrals import ANSWER_SEPARATOR, REPLY_SEPARATOR, original_of
 
 _LAST_LINK = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
 
@@ -21,20 +21,20 @@ class ThreadEntry(NamedTuple):
     parent: Cid | None
     speaker: str | None
     carrier: AuthorId | None
-    note: Cid | None
+    enclosure: Cid | None
 
 
 def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
     """Map names to contributions, oldest first. A reply to a surplus copy goes below the one that stays."""
-    surplus = surplus_copies(side)
+    duplicates = duplicate_copies(side)
     thread = {}
-    for name, post in side.posts.items():
-        if name in surplus:
+    for post_id, post in side.posts.items():
+        if post_id in duplicates:
             continue
         comment = post.comment
-        parent = surplus.get(comment.about, comment.about)
+        parent = duplicates.get(comment.about, comment.about)
         is_copy = original_of(post.record) is not None
-        thread[name] = ThreadEntry(
+        thread[post_id] = ThreadEntry(
             post,
             parent if parent in side.posts else None,
             comment.speaker if is_copy else None,
@@ -44,22 +44,22 @@ def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
     return thread
 
 
-def surplus_copies(side: Side) -> dict[Cid, Cid]:
+def duplicate_copies(side: Side) -> dict[Cid, Cid]:
     """Map each further copy of an original to the oldest by the same carrier, which stays."""
     oldest: dict[tuple[AuthorId, Cid], Cid] = {}
-    surplus = {}
-    for name, post in side.posts.items():
+    duplicates = {}
+    for post_id, post in side.posts.items():
         if original := original_of(post.record):
-            stays = oldest.setdefault((post.author, original), name)
-            if stays != name:
-                surplus[name] = stays
-    return surplus
+            oldest_id = oldest.setdefault((post.author, original), post_id)
+            if oldest_id != post_id:
+                duplicates[post_id] = oldest_id
+    return duplicates
 
 
-def spoken_words(comment: Comment, text: str) -> str:
+def strip_fallback_text(comment: Comment, text: str) -> str:
     """Take from a comment's text the speaker's name and the link to its note, which older programs need."""
     prefixes: Iterable[str] = (
-        (comment.speaker + verb for verb in (ANSWERS, REPLIES)) if comment.speaker else ()
+        (comment.speaker + verb for verb in (ANSWER_SEPARATOR, REPLY_SEPARATOR)) if comment.speaker else ()
     )
     text = text.removeprefix(next(filter(text.startswith, prefixes), ""))
     link = _LAST_LINK.search(text) if comment.encloses else None

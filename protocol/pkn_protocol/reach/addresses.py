@@ -14,7 +14,7 @@ _MIN_PORT = 1024
 """Lower ports belong to other services, which a false address must not disturb."""
 _TLS_PORT = 443
 _GLOBAL_UNICAST = ip_network("2000::/3")
-_PRIVATE = (
+_PRIVATE_RANGES = (
     "10.0.0.0/8",
     "172.16.0.0/12",
     "192.168.0.0/16",
@@ -23,37 +23,41 @@ _PRIVATE = (
     "127.0.0.0/8",
     "::1",
 )
-_EXAMPLES = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32")))
+_DOCUMENTATION_RANGES = tuple(
+    map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32"))
+)
 """These stand for public addresses in manuals and test networks, and lead nowhere else."""
 
 
 def is_public(host: str) -> bool:
     """Tell whether a text is the IP address of one machine on the internet."""
-    ip = _parsed(host)
+    ip = _parse_ip(host)
     if ip is None or ip.is_multicast:
         return False
     # Other ranges of IPv6 can wrap a private address of IPv4.
     if isinstance(ip, IPv6Address) and (ip not in _GLOBAL_UNICAST or ip.sixtofour is not None):
         return False
-    return ip.is_global or any(ip in network for network in _EXAMPLES)
+    return ip.is_global or any(ip in network for network in _DOCUMENTATION_RANGES)
 
 
 def is_loopback(host: str) -> bool:
     """Tell whether a text is an IP address that only this machine reaches."""
-    ip = _parsed(host)
+    ip = _parse_ip(host)
     return ip is not None and ip.is_loopback
 
 
 def is_beside(listener: Endpoint, peer: str) -> bool:
     """Tell whether a listener lies in the same private range as a peer, who could therefore dial it too."""
-    block = _private_range(peer)
-    return block is not None and listener[1] >= _MIN_PORT and _private_range(listener[0]) == block
+    peer_range = _private_range(peer)
+    return peer_range is not None and listener[1] >= _MIN_PORT and _private_range(listener[0]) == peer_range
 
 
 @lru_cache(maxsize=1024)
 def _private_range(host: str) -> str | None:
-    ip = _parsed(host)
-    return next((one for one in _PRIVATE if ip is not None and ip in ip_network(one)), None)
+    ip = _parse_ip(host)
+    return next(
+        (network for network in _PRIVATE_RANGES if ip is not None and ip in ip_network(network)), None
+    )
 
 
 def is_ipv6(host: str) -> bool:
@@ -84,14 +88,14 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
     A private address counts only in the network of one of `interfaces`, and not if the two sides are behind
     different routers: many homes use the same private addresses.
     """
-    own, other = _ipv4(mine.hosts), _ipv4(theirs.hosts)
-    apart = bool(own and other and own != other)
+    own_ipv4, peer_ipv4 = _ipv4_hosts(mine.hosts), _ipv4_hosts(theirs.hosts)
+    has_other_router = bool(own_ipv4 and peer_ipv4 and own_ipv4 != peer_ipv4)
 
     def is_allowed(host: str) -> bool:
         if is_public(host):
             return host not in mine.hosts
         ip = ip_address(host)
-        if apart or ip.is_loopback or ip.is_link_local:
+        if has_other_router or ip.is_loopback or ip.is_link_local:
             return False
         return any(ip in interface.network for interface in interfaces)
 
@@ -104,7 +108,7 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
 
 def may_follow(host: str, port: int, *, named_at: str) -> bool:
     """Tell whether an address is dialled that a peer at another one names: it must not lie further inside."""
-    ip, source = _parsed(host), _parsed(named_at)
+    ip, source = _parse_ip(host), _parse_ip(named_at)
     if ip is None or (port < _MIN_PORT and port != _TLS_PORT):
         return False
     if is_public(host):
@@ -114,21 +118,21 @@ def may_follow(host: str, port: int, *, named_at: str) -> bool:
     return source.is_loopback if ip.is_loopback else isinstance(ip, IPv4Address)
 
 
-def may_keep(host: str, port: int, *, named_at: str) -> bool:
+def may_dial_public_address(host: str, port: int, *, peer_host: str) -> bool:
     """Tell whether a peer's public address is dialled. Its host may be a name."""
-    if _parsed(host) is not None:
-        return "%" not in host and may_follow(host, port, named_at=named_at)
+    if _parse_ip(host) is not None:
+        return "%" not in host and may_follow(host, port, named_at=peer_host)
     # The last label begins with a letter, since resolvers read 127.1 and 0x7f000001 as addresses.
     is_name = re.fullmatch(r"([a-z0-9-]{1,63}\.)*[a-z][a-z0-9-]{0,62}", host) is not None
-    is_inside = f".{host}".endswith(".localhost") and not is_loopback(named_at)
-    return is_name and not is_inside and (port >= _MIN_PORT or port == _TLS_PORT)
+    is_foreign_localhost = f".{host}".endswith(".localhost") and not is_loopback(peer_host)
+    return is_name and not is_foreign_localhost and (port >= _MIN_PORT or port == _TLS_PORT)
 
 
-def _ipv4(hosts: Iterable[str]) -> set[str]:
+def _ipv4_hosts(hosts: Iterable[str]) -> set[str]:
     return {host for host in hosts if not is_ipv6(host)}
 
 
-def _parsed(host: str) -> IPv4Address | IPv6Address | None:
+def _parse_ip(host: str) -> IPv4Address | IPv6Address | None:
     try:
         return ip_address(host)
     except ValueError:

@@ -122,35 +122,35 @@ class Initiator:
         self.number = number
         self.at = at
         self._key = comparison_key(session, number)
-        self._compare = Compare(number, at, mine, yours, root.digest(self._key))
+        self._compare_message = Compare(number, at, mine, yours, root.digest(self._key))
         self._phase = _Phase.ROOT
-        self._early: list[Rows] = []
-        self._own: SumTable = {}
+        self._buffered_rows: list[Rows] = []
+        self._own_rows: SumTable = {}
         self._solver: RowSolver | None = None
         self._difference = RowDifference((), b"")
         self._groups: GroupSource | None = None
-        self._asks: list[IdsAsk] = []
-        self._lacking: dict[int, list[ShortId | Cid]] = {}
-        self._lacking_rows: list[LackingRow] = []
-        self._left = MAX_LISTED_IDS
-        self._partial = False
+        self._pending_requests: list[IdsAsk] = []
+        self._missing_by_group: dict[int, list[ShortId | Cid]] = {}
+        self._missing_rows: list[LackingRow] = []
+        self._id_budget = MAX_LISTED_IDS
+        self._is_partial = False
 
     def start(self) -> Compare:
-        return self._compare
+        return self._compare_message
 
     def receive(self, message: Message) -> Effects:
         """Raises ChannelError: what the message says is wrong, too much, or not to be said now."""
         match message, self._phase:
             case Same(), _Phase.ROOT:
-                return self._end(Ended.SAME)
+                return self._finish(Ended.SAME)
             case Stale(), _Phase.ROOT:
-                return self._end(Ended.STALE)
+                return self._finish(Ended.STALE)
             case Rows(), _Phase.ROOT:
                 self._phase = _Phase.OWN_ROWS
-                self._early.append(message)
+                self._buffered_rows.append(message)
                 return (NeedRows.ALL,)
-            case Rows(), _Phase.OWN_ROWS if self._early[-1].more:
-                self._early.append(message)
+            case Rows(), _Phase.OWN_ROWS if self._buffered_rows[-1].more:
+                self._buffered_rows.append(message)
                 return ()
             case Rows(), _Phase.ROWS:
                 return self._on_rows(message)
@@ -159,83 +159,83 @@ class Initiator:
             case Lacks(), _Phase.IDS:
                 return self._on_lacks(message)
             case _:
-                raise _unexpected(message)
+                raise _unexpected_message_error(message)
 
     def own_rows(self, rows: SumTable) -> Effects:
         """The answer to `NeedRows`."""
-        _expect(self._phase, _Phase.OWN_ROWS)
+        _require_phase(self._phase, _Phase.OWN_ROWS)
         self._phase = _Phase.ROWS
-        self._own = rows
+        self._own_rows = rows
         self._solver = RowSolver(self._key, rows)
-        early, self._early = self._early, []
-        return tuple(effect for message in early for effect in self._on_rows(message))
+        buffered, self._buffered_rows = self._buffered_rows, []
+        return tuple(effect for message in buffered for effect in self._on_rows(message))
 
     def own_ids(self, ids: IdTable) -> Effects:
         """The answer to `NeedIds`."""
-        _expect(self._phase, _Phase.OWN_IDS)
+        _require_phase(self._phase, _Phase.OWN_IDS)
         self._phase = _Phase.IDS
         rows = sorted(self._difference.here, key=newest_first)
-        there = len(self._difference.there) // NAME_BYTES
-        self._groups = GroupSource(self._key, rows, ids, rows_there=there)
+        peer_row_count = len(self._difference.there) // NAME_BYTES
+        self._groups = GroupSource(self._key, rows, ids, rows_there=peer_row_count)
         groups, rest = self._groups.first()
         return tuple(groups_messages(self.number, self._difference.there, groups, rest))
 
     def _on_rows(self, message: Rows) -> Effects:
         if self._solver is None:
-            raise _unexpected(message)
-        found = self._solver.take(message)
-        if found is None:
+            raise _unexpected_message_error(message)
+        result = self._solver.take(message)
+        if result is None:
             return ()
-        if isinstance(found, int):
-            return (MoreRows(self.number, found),)
-        rows, self._partial = within_limit(found.here, self._own)
-        self._difference = RowDifference(rows, found.there)
+        if isinstance(result, int):
+            return (MoreRows(self.number, result),)
+        rows, self._is_partial = within_limit(result.here, self._own_rows)
+        self._difference = RowDifference(rows, result.there)
         self._phase = _Phase.OWN_IDS
         return (NeedIds(rows),)
 
     def _on_more_ids(self, message: MoreIds) -> Effects:
         if self._groups is None:
-            raise _unexpected(message)
-        self._asks += message.asks
-        if len(self._asks) > len(self._groups):
+            raise _unexpected_message_error(message)
+        self._pending_requests += message.asks
+        if len(self._pending_requests) > len(self._groups):
             raise ChannelError(CloseCode.BAD_MESSAGE, "more groups are asked for than there are")
         if message.more:
             return ()
-        asks, self._asks = self._asks, []
-        return tuple(parts_messages(self.number, self._groups.answer(asks)))
+        requests, self._pending_requests = self._pending_requests, []
+        return tuple(parts_messages(self.number, self._groups.answer(requests)))
 
     def _on_lacks(self, message: Lacks) -> Effects:
         if self._groups is None:
-            raise _unexpected(message)
+            raise _unexpected_message_error(message)
         for part in message.groups:
             if part.group >= len(self._groups):
                 raise ChannelError(CloseCode.BAD_MESSAGE, "ids of a group that is not there")
-            self._lacking.setdefault(part.group, []).extend(self._named(part.form, part.data))
+            self._missing_by_group.setdefault(part.group, []).extend(self._parse_ids(part.form, part.data))
         for row in message.rows:
             key = (row.scope, row.author, row.period)
-            ids = self._named(row.form, row.data)
+            ids = self._parse_ids(row.form, row.data)
             # A row that is the same here was meant for another whose name begins alike.
-            if key not in self._own:
-                self._lacking_rows.append(LackingRow(*key, ids))
+            if key not in self._own_rows:
+                self._missing_rows.append(LackingRow(*key, ids))
         if message.more:
             return ()
-        for number, found in self._lacking.items():
+        for number, missing_ids in self._missing_by_group.items():
             scope, author, _ = self._groups.rows(number)[0]
             period = max(period for _, _, period in self._groups.rows(number))
-            self._lacking_rows.append(LackingRow(scope, author, period, tuple(found)))
-        return self._end(_in_order(self._lacking_rows, self._partial))
+            self._missing_rows.append(LackingRow(scope, author, period, tuple(missing_ids)))
+        return self._finish(_sorted_result(self._missing_rows, self._is_partial))
 
-    def _named(self, form: Form, data: bytes) -> tuple[ShortId | Cid, ...]:
+    def _parse_ids(self, form: Form, data: bytes) -> tuple[ShortId | Cid, ...]:
         if form not in (Form.SHORT, Form.WHOLE) or not data:
             raise ChannelError(CloseCode.BAD_MESSAGE, "what is lacking is no list")
-        self._left -= len(data) // UNIT_BYTES[form]
-        if self._left < 0:
+        self._id_budget -= len(data) // UNIT_BYTES[form]
+        if self._id_budget < 0:
             raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_LISTED_IDS} ids in a comparison")
         if form is Form.WHOLE:
             return tuple(map(record_cid, cut(data, DIGEST_BYTES)))
         return tuple(map(ShortId, cut(data, UNIT_BYTES[form])))
 
-    def _end(self, effect: Lacking | Ended) -> Effects:
+    def _finish(self, effect: Lacking | Ended) -> Effects:
         self._phase = _Phase.OVER
         return (effect,)
 
@@ -247,19 +247,19 @@ class Responder:
         self.number = compare.number
         self.at = compare.at
         self._key = comparison_key(session, compare.number)
-        self._same = compare.root == root.digest(self._key)
+        self._has_same_root = compare.root == root.digest(self._key)
         self._phase = _Phase.ROOT
-        self._own: SumTable = {}
-        self._rows: RowSource | None = None
+        self._own_rows: SumTable = {}
+        self._row_source: RowSource | None = None
         self._solver = GroupSolver(self._key, MAX_LISTED_IDS)
-        self._names = bytearray()
-        self._unknown: tuple[Key, ...] = ()
-        self._unknown_ids: dict[Key, Sequence[Cid]] = {}
-        self._partial = False
+        self._row_names = bytearray()
+        self._rows_only_here: tuple[Key, ...] = ()
+        self._ids_only_here: dict[Key, Sequence[Cid]] = {}
+        self._is_partial = False
 
     def start(self) -> Effects:
-        _expect(self._phase, _Phase.ROOT)
-        if self._same:
+        _require_phase(self._phase, _Phase.ROOT)
+        if self._has_same_root:
             self._phase = _Phase.OVER
             return (Same(self.number), Ended.SAME)
         self._phase = _Phase.OWN_ROWS
@@ -267,77 +267,77 @@ class Responder:
 
     def own_rows(self, rows: SumTable) -> Effects:
         """The answer to `NeedRows`."""
-        _expect(self._phase, _Phase.OWN_ROWS)
+        _require_phase(self._phase, _Phase.OWN_ROWS)
         self._phase = _Phase.ROWS
-        self._own = rows
-        self._rows = RowSource(self.number, self._key, rows)
-        return tuple(self._rows.first())
+        self._own_rows = rows
+        self._row_source = RowSource(self.number, self._key, rows)
+        return tuple(self._row_source.first())
 
     def receive(self, message: Message) -> Effects:
         """Raises ChannelError: what the message says is wrong, too much, or not to be said now."""
         match message, self._phase:
-            case MoreRows(), _Phase.ROWS if self._rows is not None:
-                return tuple(self._rows.more(message))
+            case MoreRows(), _Phase.ROWS if self._row_source is not None:
+                return tuple(self._row_source.more(message))
             case Groups(), _Phase.ROWS | _Phase.GROUPS:
                 self._phase = _Phase.GROUPS
-                self._take_names(message.rows)
+                self._add_row_names(message.rows)
                 for group in message.groups:
                     self._solver.take_group(group)
-                return () if message.more else self._groups_are_here()
+                return () if message.more else self._on_groups_complete()
             case Parts(), _Phase.GROUPS:
-                self._take_parts(message)
-                return () if message.more else self._groups_are_here()
+                self._add_parts(message)
+                return () if message.more else self._on_groups_complete()
             case Parts(), _Phase.IDS:
-                self._take_parts(message)
-                return () if message.more else self._parts_are_here()
+                self._add_parts(message)
+                return () if message.more else self._on_parts_complete()
             case _:
-                raise _unexpected(message)
+                raise _unexpected_message_error(message)
 
     def own_ids(self, ids: IdTable) -> Effects:
         """The answer to `NeedIds`."""
-        _expect(self._phase, _Phase.OWN_IDS)
+        _require_phase(self._phase, _Phase.OWN_IDS)
         self._phase = _Phase.IDS
-        self._unknown_ids = {row: ids.get(row, ()) for row in self._unknown}
-        return self._after(self._solver.own_ids(ids))
+        self._ids_only_here = {row: ids.get(row, ()) for row in self._rows_only_here}
+        return self._request_or_finish(self._solver.own_ids(ids))
 
-    def _take_names(self, names: bytes) -> None:
-        self._names += names
-        if len(names) % NAME_BYTES or len(self._names) > len(self._own) * NAME_BYTES:
+    def _add_row_names(self, names: bytes) -> None:
+        self._row_names += names
+        if len(names) % NAME_BYTES or len(self._row_names) > len(self._own_rows) * NAME_BYTES:
             raise ChannelError(CloseCode.BAD_MESSAGE, "names of more rows than were told")
 
-    def _take_parts(self, message: Parts) -> None:
+    def _add_parts(self, message: Parts) -> None:
         for part in message.parts:
             self._solver.take_part(part)
 
-    def _groups_are_here(self) -> Effects:
+    def _on_groups_complete(self) -> Effects:
         self._solver.check_whole()
-        listed = self._solver.rows
-        known = set(listed)
-        if self._rows is None:
+        group_rows = self._solver.rows
+        peer_rows = set(group_rows)
+        if self._row_source is None:
             raise ValueError("groups before rows")
         # Of the rows that differ those which the other side has too are in its groups.
-        unknown = [row for row in self._rows.named(bytes(self._names)) if row not in known]
-        self._unknown, self._partial = within_limit(unknown, self._own)
+        only_here = [row for row in self._row_source.named(bytes(self._row_names)) if row not in peer_rows]
+        self._rows_only_here, self._is_partial = within_limit(only_here, self._own_rows)
         self._phase = _Phase.OWN_IDS
-        return (NeedIds((*listed, *self._unknown)),)
+        return (NeedIds((*group_rows, *self._rows_only_here)),)
 
-    def _parts_are_here(self) -> Effects:
+    def _on_parts_complete(self) -> Effects:
         self._solver.check_whole()
-        return self._after(self._solver.solve())
+        return self._request_or_finish(self._solver.solve())
 
-    def _after(self, asks: list[IdsAsk]) -> Effects:
-        if asks:
-            return tuple(asks_messages(self.number, asks))
+    def _request_or_finish(self, requests: list[IdsAsk]) -> Effects:
+        if requests:
+            return tuple(asks_messages(self.number, requests))
         self._phase = _Phase.OVER
         rows = [
             LackingRow(rows[0][0], rows[0][1], max(row[2] for row in rows), ids)
             for rows, ids in self._solver.lacked_here()
         ]
-        return (*self._lacks(), _in_order(rows, self._partial))
+        return (*self._build_lacks_messages(), _sorted_result(rows, self._is_partial))
 
-    def _lacks(self) -> Iterator[Message]:
+    def _build_lacks_messages(self) -> Iterator[Message]:
         rows = []
-        for (scope, author, period), ids in self._unknown_ids.items():
+        for (scope, author, period), ids in self._ids_only_here.items():
             form = Form.SHORT if are_distinct(shorts_of(ids)) else Form.WHOLE
             data = whole_data(form, ids)
             rows += [
@@ -348,28 +348,29 @@ class Responder:
 
 def within_limit(rows: Iterable[Key], counts: SumTable) -> tuple[tuple[Key, ...], bool]:
     """The newest rows that have no more ids together than are compared at once; and whether some are left."""
-    kept: list[Key] = []
-    left = MAX_LISTED_IDS
+    selected: list[Key] = []
+    id_budget = MAX_LISTED_IDS
     for row in sorted(rows, key=newest_first):
-        left -= counts[row][0]
-        if left < 0:
-            return tuple(kept), True
-        kept.append(row)
-    return tuple(kept), False
+        id_budget -= counts[row][0]
+        if id_budget < 0:
+            return tuple(selected), True
+        selected.append(row)
+    return tuple(selected), False
 
 
-def _in_order(rows: Iterable[LackingRow], partial: bool) -> Lacking:
-    filled = [row for row in rows if row.ids]
+def _sorted_result(rows: Iterable[LackingRow], is_partial: bool) -> Lacking:
+    non_empty = [row for row in rows if row.ids]
     return Lacking(
-        tuple(sorted(filled, key=lambda row: newest_first((row.scope, row.author, row.period)))), partial
+        tuple(sorted(non_empty, key=lambda row: newest_first((row.scope, row.author, row.period)))),
+        is_partial,
     )
 
 
-def _unexpected(message: Message) -> ChannelError:
+def _unexpected_message_error(message: Message) -> ChannelError:
     return ChannelError(CloseCode.BAD_MESSAGE, f"{type(message).__name__} is not to be said now")
 
 
-def _expect(phase: _Phase, expected: _Phase) -> None:
+def _require_phase(phase: _Phase, expected: _Phase) -> None:
     if phase is not expected:
         raise ValueError(f"not now: the comparison is at {phase.name}")
 

@@ -22,36 +22,36 @@ from pkn_protocol.values import dataclass
 
 
 @dataclass(slots=True)
-class _Group:
+class _GroupState:
     """One group: what the initiator says of it, and what is asked for now."""
 
     rows: tuple[Key, ...]
-    total: int
+    peer_id_count: int
     form: Form
-    expected: int
+    expected_bytes: int
     """Bytes of the form that are to come."""
     data: bytearray
-    ids: list[Cid] = field(default_factory=list)
-    shorts: Words = field(default_factory=lambda: np.empty(0, np.uint64))
-    asks: int = 0
-    lacked_here: tuple[ShortId | Cid, ...] = ()
-    lacked_there: bytes = b""
-    lacked_form: Form = Form.SHORT
+    own_ids: list[Cid] = field(default_factory=list)
+    own_short_ids: Words = field(default_factory=lambda: np.empty(0, np.uint64))
+    request_count: int = 0
+    missing_here: tuple[ShortId | Cid, ...] = ()
+    missing_there: bytes = b""
+    missing_form: Form = Form.SHORT
 
-    def compare_list(self, own: Sequence[bytes]) -> None:
+    def compare_list(self, own_ids: Sequence[bytes]) -> None:
         """What a whole list lacks, and what is lacking here; both in the order of the lists, newest first.
 
         Raises:
             ChannelError: the list holds something twice.
         """
         theirs = dict.fromkeys(cut(bytes(self.data), UNIT_BYTES[self.form]))
-        if len(theirs) != self.total:
+        if len(theirs) != self.peer_id_count:
             raise ChannelError(CloseCode.BAD_MESSAGE, "a list with the same id twice")
-        held = dict.fromkeys(own)
-        lacked = (name for name in theirs if name not in held)
-        self.lacked_here = tuple(map(record_cid if self.form is Form.WHOLE else ShortId, lacked))
-        self.lacked_there = b"".join(name for name in held if name not in theirs)
-        self.lacked_form = self.form
+        ours = dict.fromkeys(own_ids)
+        missing = (id_bytes for id_bytes in theirs if id_bytes not in ours)
+        self.missing_here = tuple(map(record_cid if self.form is Form.WHOLE else ShortId, missing))
+        self.missing_there = b"".join(id_bytes for id_bytes in ours if id_bytes not in theirs)
+        self.missing_form = self.form
 
 
 class GroupSolver:
@@ -59,14 +59,14 @@ class GroupSolver:
 
     def __init__(self, key: bytes, most_ids: int) -> None:
         self._key = key
-        self._most_ids = most_ids
-        self._groups: list[_Group] = []
-        self._total = 0
+        self._max_ids = most_ids
+        self._groups: list[_GroupState] = []
+        self._total_ids = 0
         self._rows: set[Key] = set()
         self._decoder: Decoder | None = None
-        self._places: dict[int, int] = {}
+        self._decoder_indices: dict[int, int] = {}
         """Of coded groups, in the decoder."""
-        self._open: set[int] = set()
+        self._unsolved: set[int] = set()
 
     @property
     def rows(self) -> tuple[Key, ...]:
@@ -76,128 +76,137 @@ class GroupSolver:
     def take_group(self, group: Group) -> None:
         """Raises ChannelError: more ids than are compared, or data that cannot be the first of its form."""
         rows = tuple((group.scope, group.author, period) for period in group.periods)
-        self._total += group.total
+        self._total_ids += group.total
         if not self._rows.isdisjoint(rows) or len(set(rows)) != len(rows):
             raise ChannelError(CloseCode.BAD_MESSAGE, "a row is in two groups")
         self._rows.update(rows)
         if len(self._rows) > MAX_COMPARED_ROWS:
             raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_COMPARED_ROWS} rows in a comparison")
-        if self._total > self._most_ids:
-            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {self._most_ids} ids in a comparison")
+        if self._total_ids > self._max_ids:
+            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {self._max_ids} ids in a comparison")
         if group.form is Form.PRINT:
             raise ChannelError(CloseCode.BAD_MESSAGE, "ids in a form that was not asked for")
-        expected = group.total * UNIT_BYTES[group.form]
+        expected_bytes = group.total * UNIT_BYTES[group.form]
         if group.form is Form.CODE:
             # How many come unasked is the sender's choice within this; a beginning has no further parts.
-            expected = len(group.data)
-            if not 0 < expected <= FIRST_SYMBOLS * SYMBOL_BYTES:
+            expected_bytes = len(group.data)
+            if not 0 < expected_bytes <= FIRST_SYMBOLS * SYMBOL_BYTES:
                 raise ChannelError(CloseCode.BAD_MESSAGE, "a first code of no or too many symbols")
-        self._groups.append(_Group(rows, group.total, group.form, expected, bytearray(group.data)))
-        self._open.add(len(self._groups) - 1)
+        self._groups.append(_GroupState(rows, group.total, group.form, expected_bytes, bytearray(group.data)))
+        self._unsolved.add(len(self._groups) - 1)
 
     def take_part(self, part: Part) -> None:
         """Raises ChannelError: data that was not asked for."""
-        if part.group not in self._open:
+        if part.group not in self._unsolved:
             raise ChannelError(CloseCode.BAD_MESSAGE, "a part of a group that was not asked for")
         group = self._groups[part.group]
-        if part.form is not group.form or len(group.data) + len(part.data) > group.expected:
+        if part.form is not group.form or len(group.data) + len(part.data) > group.expected_bytes:
             raise ChannelError(CloseCode.BAD_MESSAGE, "another form or amount of ids than was asked for")
         group.data += part.data
 
     def check_whole(self) -> None:
         """Raises ChannelError: the last message came, and something is missing."""
-        if any(len(self._groups[number].data) != self._groups[number].expected for number in self._open):
+        if any(
+            len(self._groups[number].data) != self._groups[number].expected_bytes for number in self._unsolved
+        ):
             raise ChannelError(CloseCode.BAD_MESSAGE, "fewer ids came than were asked for")
 
     def own_ids(self, ids: IdTable) -> list[IdsAsk]:
         """The own ids of the groups' rows are known: what to ask for, nothing when all is solved."""
         for number, group in enumerate(self._groups):
-            group.ids = [cid for row in group.rows for cid in ids.get(row, ())]
-            group.shorts = shorts_of(group.ids)
+            group.own_ids = [cid for row in group.rows for cid in ids.get(row, ())]
+            group.own_short_ids = shorts_of(group.own_ids)
             if group.form is Form.CODE:
-                self._places[number] = len(self._places)
-        coded = [self._groups[number] for number in self._places]
+                self._decoder_indices[number] = len(self._decoder_indices)
+        coded = [self._groups[number] for number in self._decoder_indices]
         self._decoder = Decoder(
-            self._key, [group.shorts for group in coded], [group.total for group in coded]
+            self._key, [group.own_short_ids for group in coded], [group.peer_id_count for group in coded]
         )
         return self.solve()
 
     def solve(self) -> list[IdsAsk]:
         """All that was asked for has come: what to ask for next, nothing when all is solved."""
-        asks: list[IdsAsk] = []
-        current = sorted(self._open)
-        coded = [number for number in current if self._groups[number].form is Form.CODE]
-        asks += self._solve_codes(coded)
-        for number in current:
+        requests: list[IdsAsk] = []
+        unsolved = sorted(self._unsolved)
+        coded = [number for number in unsolved if self._groups[number].form is Form.CODE]
+        requests += self._solve_codes(coded)
+        for number in unsolved:
             if self._groups[number].form is not Form.CODE:
-                asks += self._solve_list(number)
+                requests += self._solve_list(number)
         # Only now, since the next form of a group is another one.
-        for ask in asks:
-            group = self._groups[ask.group]
-            group.form, group.data = ask.form, bytearray()
-            group.asks += 1
-            count = ask.count if ask.form is Form.CODE else group.total
-            group.expected = UNIT_BYTES[ask.form] * (1 if ask.form is Form.PRINT else count)
-        self._open = {ask.group for ask in asks}
-        return asks
+        for request in requests:
+            group = self._groups[request.group]
+            group.form, group.data = request.form, bytearray()
+            group.request_count += 1
+            count = request.count if request.form is Form.CODE else group.peer_id_count
+            group.expected_bytes = UNIT_BYTES[request.form] * (1 if request.form is Form.PRINT else count)
+        self._unsolved = {request.group for request in requests}
+        return requests
 
     def lacked_here(self) -> Iterator[tuple[tuple[Key, ...], tuple[ShortId | Cid, ...]]]:
         """By group: its rows, and what of them the other side alone holds."""
         for group in self._groups:
-            if group.lacked_here:
-                yield group.rows, group.lacked_here
+            if group.missing_here:
+                yield group.rows, group.missing_here
 
     def lacked_there(self) -> Iterator[Part]:
         """What the other side lacks."""
         for number, group in enumerate(self._groups):
-            if group.lacked_there:
-                yield from in_parts(number, group.lacked_form, group.lacked_there)
+            if group.missing_there:
+                yield from in_parts(number, group.missing_form, group.missing_there)
 
     def _solve_codes(self, numbers: Sequence[int]) -> Iterator[IdsAsk]:
         if self._decoder is None or not numbers:
             return
-        counts = np.zeros(len(self._places), np.int64)
+        counts = np.zeros(len(self._decoder_indices), np.int64)
         for number in numbers:
-            counts[self._places[number]] = len(self._groups[number].data) // SYMBOL_BYTES
+            counts[self._decoder_indices[number]] = len(self._groups[number].data) // SYMBOL_BYTES
         data = b"".join(self._groups[number].data for number in numbers)
         self._decoder.add(Symbols.from_bytes(data), counts)
         complete, estimates = self._decoder.complete(), self._decoder.estimates()
-        there, here = self._decoder.differences()
+        only_there, only_here = self._decoder.differences()
         for number in numbers:
-            group, place = self._groups[number], self._places[number]
-            if not are_distinct(group.shorts):
+            group, index = self._groups[number], self._decoder_indices[number]
+            if not are_distinct(group.own_short_ids):
                 yield IdsAsk(number, Form.WHOLE)
-            elif complete[place] and len(group.ids) - len(here[place]) + len(there[place]) == group.total:
-                yield from self._solve_differences(number, there[place], here[place])
+            elif (
+                complete[index]
+                and len(group.own_ids) - len(only_here[index]) + len(only_there[index]) == group.peer_id_count
+            ):
+                yield from self._apply_differences(number, only_there[index], only_here[index])
             else:
-                made = int(self._decoder.lengths[place])
-                count = next_symbols(made, float(estimates[place]), group.total, group.asks)
+                symbol_count = int(self._decoder.lengths[index])
+                count = next_symbols(
+                    symbol_count, float(estimates[index]), group.peer_id_count, group.request_count
+                )
                 yield IdsAsk(number, Form.CODE, count) if count else IdsAsk(number, Form.SHORT)
 
     def _solve_list(self, number: int) -> Iterator[IdsAsk]:
         group = self._groups[number]
         match group.form:
-            case Form.SHORT if not are_distinct(group.shorts):
+            case Form.SHORT if not are_distinct(group.own_short_ids):
                 yield IdsAsk(number, Form.WHOLE)
             case Form.SHORT:
-                group.compare_list(list(map(short_id, group.ids)))
-                if not group.lacked_here and not group.lacked_there:
+                group.compare_list(list(map(short_id, group.own_ids)))
+                if not group.missing_here and not group.missing_there:
                     yield IdsAsk(number, Form.PRINT)
             case Form.WHOLE:
-                group.compare_list(list(map(cid_digest, group.ids)))
+                group.compare_list(list(map(cid_digest, group.own_ids)))
             case Form.PRINT:
                 # Equal: what made the rows differ has come, or gone, in the meantime.
-                if bytes(group.data) != whole_data(Form.PRINT, group.ids):
+                if bytes(group.data) != whole_data(Form.PRINT, group.own_ids):
                     yield IdsAsk(number, Form.WHOLE)
             case Form.CODE:
                 raise ValueError("a code is no list")
 
-    def _solve_differences(self, number: int, there: Words, here: Words) -> Iterator[IdsAsk]:
+    def _apply_differences(self, number: int, only_there: Words, only_here: Words) -> Iterator[IdsAsk]:
         group = self._groups[number]
-        if not len(there) and not len(here):
+        if not len(only_there) and not len(only_here):
             # The rows differ and the short ids do not.
             yield IdsAsk(number, Form.PRINT)
             return
-        group.lacked_here = short_ids(there)
+        group.missing_here = short_ids(only_there)
         # In the order of the rows, newest first.
-        group.lacked_there = group.shorts[are_among(group.shorts, here)].astype("<u8").tobytes()
+        group.missing_there = (
+            group.own_short_ids[are_among(group.own_short_ids, only_here)].astype("<u8").tobytes()
+        )

@@ -23,7 +23,7 @@ from pkn_protocol.records.ids import SHORT_BYTES, Cid, cid_digest
 IdTable: TypeAlias = Mapping[Key, Sequence[Cid]]
 LISTED_AT_ONCE = 30
 """Where few groups differ, one of no more ids goes as a list at once: a round trip less, or bytes."""
-_MOSTLY_NEW, _NEW_LISTED = 4, 1024
+_MOSTLY_NEW_RATIO, _MAX_LISTED_IF_NEW = 4, 1024
 """If the other side can have less than a fourth of the rows, groups of up to so many ids go as lists."""
 UNIT_BYTES: Mapping[Form, int] = {
     Form.CODE: SYMBOL_BYTES,
@@ -43,10 +43,10 @@ def grouped(rows: Iterable[Key]) -> list[list[Key]]:
     groups: dict[tuple[bytes, bytes, bool, int], list[Key]] = {}
     sizes: dict[tuple[bytes, bytes, bool], int] = {}
     for row in rows:
-        kind = (row[0], row[1], row[2] == 0)
-        number = sizes.get(kind, 0)
-        sizes[kind] = number + 1
-        groups.setdefault((*kind, number // MAX_PERIODS), []).append(row)
+        group_key = (row[0], row[1], row[2] == 0)
+        row_count = sizes.get(group_key, 0)
+        sizes[group_key] = row_count + 1
+        groups.setdefault((*group_key, row_count // MAX_PERIODS), []).append(row)
     return list(groups.values())
 
 
@@ -66,8 +66,8 @@ def whole_data(form: Form, ids: Sequence[Cid]) -> bytes:
 def in_parts(group: int, form: Form, data: bytes) -> Iterator[Part]:
     """The data of one group, cut to fit into messages; at least one part."""
     size = MAX_DATA_BYTES // UNIT_BYTES[form] * UNIT_BYTES[form]
-    for at in range(0, max(1, len(data)), size):
-        yield Part(group, form, data[at : at + size])
+    for offset in range(0, max(1, len(data)), size):
+        yield Part(group, form, data[offset : offset + size])
 
 
 class GroupSource:
@@ -79,22 +79,26 @@ class GroupSource:
     def __init__(self, key: bytes, rows: Sequence[Key], ids: IdTable, *, rows_there: int) -> None:
         self._rows = grouped(rows)
         self._ids = [[cid for row in group for cid in ids.get(row, ())] for group in self._rows]
-        shorts = [shorts_of(group) for group in self._ids]
-        first = first_symbols(len(self._rows))
+        short_id_sets = [shorts_of(group) for group in self._ids]
+        symbol_count = first_symbols(len(self._rows))
         # What is not there at all is shortest as a list, which is as long as what is then fetched.
-        listed = _listed_at_once(first) if rows_there * _MOSTLY_NEW > len(rows) else _NEW_LISTED
+        max_listed = (
+            _list_threshold(symbol_count)
+            if rows_there * _MOSTLY_NEW_RATIO > len(rows)
+            else _MAX_LISTED_IF_NEW
+        )
         if rows_there == 0:
-            listed = max(map(len, shorts), default=0)
+            max_listed = max(map(len, short_id_sets), default=0)
         self._forms = [
-            Form.WHOLE if not are_distinct(group) else Form.SHORT if len(group) <= listed else Form.CODE
-            for group in shorts
+            Form.WHOLE if not are_distinct(group) else Form.SHORT if len(group) <= max_listed else Form.CODE
+            for group in short_id_sets
         ]
-        self._coded = [number for number, form in enumerate(self._forms) if form is Form.CODE]
-        self._set_of = {number: place for place, number in enumerate(self._coded)}
-        self._encoder = Encoder(key, [shorts[number] for number in self._coded])
-        self._first = first
-        self._asked: dict[int, int] = {}
-        self._given: set[tuple[int, Form]] = {
+        self._coded_groups = [number for number, form in enumerate(self._forms) if form is Form.CODE]
+        self._encoder_indices = {number: index for index, number in enumerate(self._coded_groups)}
+        self._encoder = Encoder(key, [short_id_sets[number] for number in self._coded_groups])
+        self._first_symbol_count = symbol_count
+        self._request_counts: dict[int, int] = {}
+        self._sent_lists: set[tuple[int, Form]] = {
             (number, form) for number, form in enumerate(self._forms) if form is not Form.CODE
         }
 
@@ -106,7 +110,7 @@ class GroupSource:
 
     def first(self) -> tuple[list[Group], list[Part]]:
         """All groups with the beginning of their data; and what did not fit there, to follow as parts."""
-        codes = self._take(dict.fromkeys(self._coded, self._first))
+        codes = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
         groups, rest = [], []
         for number, (rows, ids, form) in enumerate(zip(self._rows, self._ids, self._forms, strict=True)):
             data = codes[number] if form is Form.CODE else whole_data(form, ids)
@@ -118,51 +122,53 @@ class GroupSource:
 
     def answer(self, asks: Sequence[IdsAsk]) -> Iterator[Part]:
         """Raises ChannelError: a group that is not there, or asked for too often, too much, or twice."""
-        codes = self._take(self._checked(asks))
-        for ask in asks:
-            if ask.form is Form.CODE:
-                yield from in_parts(ask.group, ask.form, codes[ask.group])
+        codes = self._encode_symbols(self._accept_requests(asks))
+        for request in asks:
+            if request.form is Form.CODE:
+                yield from in_parts(request.group, request.form, codes[request.group])
             else:
-                yield from in_parts(ask.group, ask.form, whole_data(ask.form, self._ids[ask.group]))
+                yield from in_parts(
+                    request.group, request.form, whole_data(request.form, self._ids[request.group])
+                )
 
-    def _checked(self, asks: Sequence[IdsAsk]) -> dict[int, int]:
-        symbols: dict[int, int] = {}
-        if len({ask.group for ask in asks}) != len(asks):
+    def _accept_requests(self, requests: Sequence[IdsAsk]) -> dict[int, int]:
+        symbol_counts: dict[int, int] = {}
+        if len({request.group for request in requests}) != len(requests):
             raise ChannelError(CloseCode.BAD_MESSAGE, "ids of a group are asked for twice at once")
-        for ask in asks:
-            if ask.group >= len(self._rows):
+        for request in requests:
+            if request.group >= len(self._rows):
                 raise ChannelError(CloseCode.BAD_MESSAGE, "ids of a group that is not there")
-            self._asked[ask.group] = self._asked.get(ask.group, 0) + 1
-            if self._asked[ask.group] > MAX_REQUESTS_PER_SET + len(Form):
+            self._request_counts[request.group] = self._request_counts.get(request.group, 0) + 1
+            if self._request_counts[request.group] > MAX_REQUESTS_PER_SET + len(Form):
                 raise ChannelError(CloseCode.OVER_BUDGET, "ids of one group are asked for too often")
-            if ask.form is not Form.CODE:
-                if ask.count or (ask.group, ask.form) in self._given:
+            if request.form is not Form.CODE:
+                if request.count or (request.group, request.form) in self._sent_lists:
                     raise ChannelError(CloseCode.BAD_MESSAGE, "a list of ids is asked for twice")
-                self._given.add((ask.group, ask.form))
+                self._sent_lists.add((request.group, request.form))
                 continue
-            place = self._set_of.get(ask.group)
-            if place is None or not 0 < ask.count <= self._symbols_left(place):
+            index = self._encoder_indices.get(request.group)
+            if index is None or not 0 < request.count <= self._symbols_left(index):
                 raise ChannelError(CloseCode.BAD_MESSAGE, "symbols that there are not")
-            symbols[ask.group] = ask.count
-        return symbols
+            symbol_counts[request.group] = request.count
+        return symbol_counts
 
-    def _symbols_left(self, place: int) -> int:
-        return most_symbols(int(self._encoder.sizes[place])) - int(self._encoder.made[place])
+    def _symbols_left(self, index: int) -> int:
+        return most_symbols(int(self._encoder.sizes[index])) - int(self._encoder.symbol_counts[index])
 
-    def _take(self, counts: Mapping[int, int]) -> dict[int, bytes]:
+    def _encode_symbols(self, counts: Mapping[int, int]) -> dict[int, bytes]:
         """The next symbols of groups."""
-        each = np.zeros(len(self._coded), np.int64)
+        counts_by_set = np.zeros(len(self._coded_groups), np.int64)
         for number, count in counts.items():
-            each[self._set_of[number]] = count
-        data = self._encoder.take(each).to_bytes()
-        ends = np.cumsum(each) * SYMBOL_BYTES
-        found = {}
+            counts_by_set[self._encoder_indices[number]] = count
+        data = self._encoder.take(counts_by_set).to_bytes()
+        ends = np.cumsum(counts_by_set) * SYMBOL_BYTES
+        symbols_by_group = {}
         for number, count in counts.items():
-            end = int(ends[self._set_of[number]])
-            found[number] = data[end - count * SYMBOL_BYTES : end]
-        return found
+            end = int(ends[self._encoder_indices[number]])
+            symbols_by_group[number] = data[end - count * SYMBOL_BYTES : end]
+        return symbols_by_group
 
 
-def _listed_at_once(first: int) -> int:
+def _list_threshold(symbol_count: int) -> int:
     """Up to how many ids a list is sent rather than so many first symbols."""
-    return min(LISTED_AT_ONCE, first * SYMBOL_BYTES // SHORT_BYTES)
+    return min(LISTED_AT_ONCE, symbol_count * SYMBOL_BYTES // SHORT_BYTES)

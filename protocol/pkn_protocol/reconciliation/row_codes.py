@@ -32,47 +32,49 @@ class RowSource:
     """The responder's rows."""
 
     def __init__(self, number: int, key: bytes, rows: SumTable) -> None:
-        self._number = number
+        self._comparison_number = number
         self._items = row_items(key, rows)
-        self._keys = tuple(rows)
+        self._row_keys = tuple(rows)
         self._encoder = Encoder(key, [self._items])
-        self._asks = 0
-        self._listed = False
+        self._request_count = 0
+        self._has_sent_list = False
 
     def first(self) -> Iterator[Rows]:
         if len(self._items) * ITEM_BYTES <= FIRST_SYMBOLS * SYMBOL_BYTES:
-            return self._list()
-        return self._symbols(FIRST_SYMBOLS)
+            return self._list_messages()
+        return self._symbol_messages(FIRST_SYMBOLS)
 
     def more(self, ask: MoreRows) -> Iterator[Rows]:
         """Raises ChannelError: asked too often, for too much, or again for what was all."""
-        self._asks += 1
-        if self._listed or self._asks > MAX_REQUESTS_PER_SET + 1:
+        self._request_count += 1
+        if self._has_sent_list or self._request_count > MAX_REQUESTS_PER_SET + 1:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows are asked for once more than can be of use")
         if ask.count == 0:
-            return self._list()
-        if self._encoder.made[0] + ask.count > most_symbols(len(self._items)):
+            return self._list_messages()
+        if self._encoder.symbol_counts[0] + ask.count > most_symbols(len(self._items)):
             raise ChannelError(CloseCode.OVER_BUDGET, "more symbols of rows are asked for than a list costs")
-        return self._symbols(ask.count)
+        return self._symbol_messages(ask.count)
 
     def named(self, names: bytes) -> list[Key]:
         """The rows whose items begin with one of the names."""
-        wanted = np.frombuffer(names, "<u4").astype(np.uint32)
-        own = (self._items & np.uint64((1 << (8 * NAME_BYTES)) - 1)).astype(np.uint32)
-        return [self._keys[place] for place in np.flatnonzero(are_among(own, wanted)).tolist()]
+        prefixes = np.frombuffer(names, "<u4").astype(np.uint32)
+        own_prefixes = (self._items & np.uint64((1 << (8 * NAME_BYTES)) - 1)).astype(np.uint32)
+        return [self._row_keys[index] for index in np.flatnonzero(are_among(own_prefixes, prefixes)).tolist()]
 
-    def _symbols(self, count: int) -> Iterator[Rows]:
-        return self._messages(Form.CODE, self._encoder.take(np.array([count])).to_bytes(), SYMBOL_BYTES)
+    def _symbol_messages(self, count: int) -> Iterator[Rows]:
+        return self._split_into_messages(
+            Form.CODE, self._encoder.take(np.array([count])).to_bytes(), SYMBOL_BYTES
+        )
 
-    def _list(self) -> Iterator[Rows]:
-        self._listed = True
-        return self._messages(Form.SHORT, self._items.astype("<u8").tobytes(), ITEM_BYTES)
+    def _list_messages(self) -> Iterator[Rows]:
+        self._has_sent_list = True
+        return self._split_into_messages(Form.SHORT, self._items.astype("<u8").tobytes(), ITEM_BYTES)
 
-    def _messages(self, form: Form, data: bytes, unit: int) -> Iterator[Rows]:
-        size = MAX_DATA_BYTES // unit * unit
-        for at in range(0, max(1, len(data)), size):
-            more = at + size < len(data)
-            yield Rows(self._number, len(self._items), form, data[at : at + size], more)
+    def _split_into_messages(self, form: Form, data: bytes, unit_bytes: int) -> Iterator[Rows]:
+        size = MAX_DATA_BYTES // unit_bytes * unit_bytes
+        for offset in range(0, max(1, len(data)), size):
+            more = offset + size < len(data)
+            yield Rows(self._comparison_number, len(self._items), form, data[offset : offset + size], more)
 
 
 class RowSolver:
@@ -80,14 +82,14 @@ class RowSolver:
 
     def __init__(self, key: bytes, rows: SumTable) -> None:
         self._key = key
-        self._keys = tuple(rows)
+        self._row_keys = tuple(rows)
         self._items = row_items(key, rows)
         self._decoder: Decoder | None = None
-        self._total: int | None = None
+        self._peer_row_count: int | None = None
         self._form: Form | None = None
-        self._expected = FIRST_SYMBOLS
-        self._data: list[bytes] = []
-        self._asks = 0
+        self._expected_symbols = FIRST_SYMBOLS
+        self._chunks: list[bytes] = []
+        self._request_count = 0
 
     def take(self, rows: Rows) -> RowDifference | int | None:
         """The difference; or how many more symbols to ask for, 0 for the list; None: more messages follow.
@@ -95,49 +97,61 @@ class RowSolver:
         Raises:
             ChannelError: too many rows, another form or amount than was asked for, totals that do not agree.
         """
-        if self._total is None:
+        if self._peer_row_count is None:
             if rows.total > MAX_COMPARED_ROWS:
                 raise ChannelError(CloseCode.OVER_BUDGET, f"{rows.total} rows in a comparison")
-            self._total = rows.total
-        if rows.form not in (Form.CODE, Form.SHORT) or rows.total != self._total:
+            self._peer_row_count = rows.total
+        if rows.form not in (Form.CODE, Form.SHORT) or rows.total != self._peer_row_count:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows of another form or number")
         if self._form is None:
             # What comes first may be either; later it is what was asked for.
             self._form = rows.form
         if rows.form is not self._form:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows in another form than was asked for")
-        self._data.append(rows.data)
-        size = sum(map(len, self._data))
-        whole = self._expected * SYMBOL_BYTES if rows.form is Form.CODE else self._total * ITEM_BYTES
-        if size > whole or (size < whole and not rows.more) or (rows.more and not rows.data):
+        self._chunks.append(rows.data)
+        size = sum(map(len, self._chunks))
+        expected_bytes = (
+            self._expected_symbols * SYMBOL_BYTES
+            if rows.form is Form.CODE
+            else self._peer_row_count * ITEM_BYTES
+        )
+        if (
+            size > expected_bytes
+            or (size < expected_bytes and not rows.more)
+            or (rows.more and not rows.data)
+        ):
             raise ChannelError(CloseCode.BAD_MESSAGE, "other than the amount of rows that was asked for")
         if rows.more:
             return None
-        data, self._data = b"".join(self._data), []
-        return self._of_list(data) if rows.form is Form.SHORT else self._of_symbols(data, self._total)
+        data, self._chunks = b"".join(self._chunks), []
+        return (
+            self._solve_list(data)
+            if rows.form is Form.SHORT
+            else self._solve_symbols(data, self._peer_row_count)
+        )
 
-    def _of_list(self, data: bytes) -> RowDifference:
+    def _solve_list(self, data: bytes) -> RowDifference:
         theirs = np.frombuffer(data, "<u8").astype(np.uint64)
-        return self._difference(without(theirs, self._items), without(self._items, theirs))
+        return self._build_difference(without(theirs, self._items), without(self._items, theirs))
 
-    def _of_symbols(self, data: bytes, total: int) -> RowDifference | int:
+    def _solve_symbols(self, data: bytes, total: int) -> RowDifference | int:
         if self._decoder is None:
             self._decoder = Decoder(self._key, [self._items], [total])
         decoder = self._decoder
-        decoder.add(Symbols.from_bytes(data), np.array([self._expected]))
-        there, here = decoder.differences()
-        if decoder.complete()[0] and len(self._items) - len(here[0]) + len(there[0]) == total:
-            return self._difference(there[0], here[0])
-        made, estimate = int(decoder.lengths[0]), float(decoder.estimates()[0])
-        self._expected = next_symbols(made, estimate, total, self._asks)
-        self._form = Form.CODE if self._expected else Form.SHORT
-        self._asks += 1
-        return self._expected
+        decoder.add(Symbols.from_bytes(data), np.array([self._expected_symbols]))
+        only_there, only_here = decoder.differences()
+        if decoder.complete()[0] and len(self._items) - len(only_here[0]) + len(only_there[0]) == total:
+            return self._build_difference(only_there[0], only_here[0])
+        symbol_count, estimate = int(decoder.lengths[0]), float(decoder.estimates()[0])
+        self._expected_symbols = next_symbols(symbol_count, estimate, total, self._request_count)
+        self._form = Form.CODE if self._expected_symbols else Form.SHORT
+        self._request_count += 1
+        return self._expected_symbols
 
-    def _difference(self, there: Words, here: Words) -> RowDifference:
-        places = np.flatnonzero(are_among(self._items, here)).tolist()
-        names = there.astype("<u8").tobytes()
+    def _build_difference(self, only_there: Words, only_here: Words) -> RowDifference:
+        indices = np.flatnonzero(are_among(self._items, only_here)).tolist()
+        names = only_there.astype("<u8").tobytes()
         return RowDifference(
-            tuple(self._keys[place] for place in places),
-            b"".join(names[at : at + NAME_BYTES] for at in range(0, len(names), ITEM_BYTES)),
+            tuple(self._row_keys[index] for index in indices),
+            b"".join(names[offset : offset + NAME_BYTES] for offset in range(0, len(names), ITEM_BYTES)),
         )

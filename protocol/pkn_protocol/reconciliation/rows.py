@@ -31,14 +31,14 @@ NAME_BYTES = 4
 """Of a row's item, to name a row that the other side holds: among 100,000 rows another has the same once in
 40,000 times, and then its ids go over the wire in vain."""
 _MODULUS = 1 << (8 * SUM_BYTES)
-_KEY_PERSON = b"pkn compare key1"
-_ROOT_PERSON = b"pkn compare root"
-_ROW_PERSON = b"pkn compare row1"
+_KEY_DOMAIN = b"pkn compare key1"
+_ROOT_DOMAIN = b"pkn compare root"
+_ROW_DOMAIN = b"pkn compare row1"
 
 
 def comparison_key(session: bytes, number: int) -> bytes:
     """The key of one comparison on a connection, whose transcript holds the nonces of both sides."""
-    return blake2b(number.to_bytes(8, "big"), key=session, digest_size=KEY_BYTES, person=_KEY_PERSON).digest()
+    return blake2b(number.to_bytes(8, "big"), key=session, digest_size=KEY_BYTES, person=_KEY_DOMAIN).digest()
 
 
 def row_bytes(key: Key, row: RowSum) -> bytes:
@@ -51,8 +51,8 @@ def row_bytes(key: Key, row: RowSum) -> bytes:
 def row_items(key: bytes, rows: SumTable) -> Words:
     """The 8-byte items of rows, in the order of the table."""
     hashed = b"".join(
-        blake2b(row_bytes(row, total), key=key, digest_size=ITEM_BYTES, person=_ROW_PERSON).digest()
-        for row, total in rows.items()
+        blake2b(row_bytes(row, row_sum), key=key, digest_size=ITEM_BYTES, person=_ROW_DOMAIN).digest()
+        for row, row_sum in rows.items()
     )
     return np.frombuffer(hashed, "<u8").astype(np.uint64)
 
@@ -65,26 +65,26 @@ class ConnectionRoot:
     `moved` takes these rows as they were and as they are.
     """
 
-    __slots__ = ("_rows", "_value", "at")
+    __slots__ = ("_hash_sum", "_row_count", "at")
 
     def __init__(self, at: int, rows: int = 0, value: int = 0) -> None:
         self.at = at
-        self._rows = rows
-        self._value = value
+        self._row_count = rows
+        self._hash_sum = value
 
     @property
     def rows(self) -> int:
         """How many rows there are."""
-        return self._rows
+        return self._row_count
 
     def replace_row(self, key: Key, old: RowSum | None, new: RowSum | None) -> None:
         """Constant time. `None` or a count of 0: the row is absent, before or from now on."""
         if old is not None and old[0]:
-            self._rows -= 1
-            self._value = (self._value - _term(key, old)) % _MODULUS
+            self._row_count -= 1
+            self._hash_sum = (self._hash_sum - _hash_row(key, old)) % _MODULUS
         if new is not None and new[0]:
-            self._rows += 1
-            self._value = (self._value + _term(key, new)) % _MODULUS
+            self._row_count += 1
+            self._hash_sum = (self._hash_sum + _hash_row(key, new)) % _MODULUS
 
     def moved(self, at: int, changes: Iterable[tuple[Key, RowSum | None, RowSum | None]]) -> None:
         """The instant is another one: of rows that differ, each as it was and as it is."""
@@ -94,27 +94,27 @@ class ConnectionRoot:
 
     def add(self, other: ConnectionRoot) -> None:
         """Have the rows of another root too; they have none in common."""
-        self._rows += other._rows
-        self._value = (self._value + other._value) % _MODULUS
+        self._row_count += other._row_count
+        self._hash_sum = (self._hash_sum + other._hash_sum) % _MODULUS
 
     def take(self, other: ConnectionRoot) -> None:
         """Be without the rows of another root, which had been added."""
-        self._rows -= other._rows
-        self._value = (self._value - other._value) % _MODULUS
+        self._row_count -= other._row_count
+        self._hash_sum = (self._hash_sum - other._hash_sum) % _MODULUS
 
     def digest(self, key: bytes) -> bytes:
         """What goes over the wire, under the key of a comparison."""
-        whole = self._rows.to_bytes(8, "big") + self._value.to_bytes(SUM_BYTES, "big")
-        return blake2b(whole, key=key, digest_size=ROOT_BYTES, person=_ROOT_PERSON).digest()
+        encoded = self._row_count.to_bytes(8, "big") + self._hash_sum.to_bytes(SUM_BYTES, "big")
+        return blake2b(encoded, key=key, digest_size=ROOT_BYTES, person=_ROOT_DOMAIN).digest()
 
 
 def root_of(rows: SumTable, at: int) -> ConnectionRoot:
     """The root of all rows, from the start."""
-    value = sum(_term(key, row) for key, row in rows.items() if row[0])
+    value = sum(_hash_row(key, row) for key, row in rows.items() if row[0])
     return ConnectionRoot(at, sum(1 for row in rows.values() if row[0]), value % _MODULUS)
 
 
-def _term(key: Key, row: RowSum) -> int:
+def _hash_row(key: Key, row: RowSum) -> int:
     return int.from_bytes(shake_256(row_bytes(key, row)).digest(SUM_BYTES), "big")
 
 

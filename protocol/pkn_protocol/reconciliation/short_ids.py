@@ -37,4 +37,4 @@ def print_of(ids: Sequence[Cid]) -> bytes:
 
 
 def cut(data: bytes, size: int) -> list[bytes]:
-    return [data[at : at + size] for at in range(0, len(data), size)]
+    return [data[offset : offset + size] for offset in range(0, len(data), size)]

@@ -37,8 +37,8 @@ def period_of(kind_is_standing: bool, time: int) -> int:
 @lru_cache(maxsize=1024)
 def _month_of(day: int) -> int:
     # Times up to 2^48 ms reach beyond the calendar of datetime, whose last month serves for all later ones.
-    moment = date.fromordinal(min(date(1970, 1, 1).toordinal() + day, date.max.toordinal()))
-    return (moment.year - 1970) * 12 + moment.month
+    calendar_date = date.fromordinal(min(date(1970, 1, 1).toordinal() + day, date.max.toordinal()))
+    return (calendar_date.year - 1970) * 12 + calendar_date.month
 
 
 def record_period(record: Record) -> int:
@@ -63,10 +63,10 @@ class PeriodSum:
     value: int = 0
 
     def with_id(self, cid: Cid) -> PeriodSum:
-        return PeriodSum(self.count + 1, (self.value + _term(cid)) % _MODULUS)
+        return PeriodSum(self.count + 1, (self.value + _hash_id(cid)) % _MODULUS)
 
     def without_id(self, cid: Cid) -> PeriodSum:
-        return PeriodSum(self.count - 1, (self.value - _term(cid)) % _MODULUS)
+        return PeriodSum(self.count - 1, (self.value - _hash_id(cid)) % _MODULUS)
 
     def changed_by(self, count: int, value: int) -> PeriodSum:
         """With so many records more or (below zero) fewer, whose terms add up to `value`."""
@@ -85,10 +85,10 @@ class PeriodSum:
 
 
 def sum_of(ids: list[Cid]) -> PeriodSum:
-    return PeriodSum(len(ids), sum(map(_term, ids)) % _MODULUS)
+    return PeriodSum(len(ids), sum(map(_hash_id, ids)) % _MODULUS)
 
 
-def _term(cid: Cid) -> int:
+def _hash_id(cid: Cid) -> int:
     return int.from_bytes(shake_256(cid).digest(SUM_BYTES), "big")
 
 

@@ -20,14 +20,14 @@ SYMBOL_BYTES = 17
 """Exclusive or of items 8, of their checks 8, how many they are modulo 256."""
 MAX_SYMBOLS = 1 << 17
 """Of one set: enough for some 90,000 differences; 2.2 MB. Beyond it the list is sent."""
-_WIRE: Final = np.dtype([("item", "<u8"), ("check", "<u8"), ("count", "u1")])
+_WIRE_DTYPE: Final = np.dtype([("item", "<u8"), ("check", "<u8"), ("count", "u1")])
 _MULTIPLIER = np.uint64(6364136223846793005)
 _INCREMENT = np.uint64(1442695040888963407)
 """Knuth's generator for MMIX (The Art of Computer Programming, volume 2, 3.3.4)."""
-_DRAWN_BITS = np.uint64(24)
-_SHIFT = np.uint64(64 - 24)
+_RANDOM_BITS = np.uint64(24)
+_RANDOM_SHIFT = np.uint64(64 - 24)
 _ONE, _TWO = np.uint64(1), np.uint64(2)
-_BEYOND = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
+_MAX_THRESHOLD = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
 
 
 @value_class
@@ -42,7 +42,7 @@ class Symbols:
         return len(self.counts)
 
     def to_bytes(self) -> bytes:
-        wire = np.empty(len(self), _WIRE)
+        wire = np.empty(len(self), _WIRE_DTYPE)
         wire["item"], wire["check"], wire["count"] = self.items, self.checks, self.counts
         return wire.tobytes()
 
@@ -52,7 +52,7 @@ class Symbols:
     @classmethod
     def from_bytes(cls, data: bytes) -> Symbols:
         """Raises ValueError: no whole number of symbols."""
-        wire = np.frombuffer(data, _WIRE)
+        wire = np.frombuffer(data, _WIRE_DTYPE)
         return cls(
             wire["item"].astype(np.uint64), wire["check"].astype(np.uint64), wire["count"].astype(np.uint8)
         )
@@ -79,12 +79,12 @@ def advance(indices: Words, states: Words) -> tuple[Words, Words]:
     not below MAX_SYMBOLS come out as MAX_SYMBOLS or more, not exactly.
     """
     states = states * _MULTIPLIER + _INCREMENT
-    drawn = (states >> _SHIFT) + _ONE
-    passed = (((indices + _ONE) * (indices + _TWO)) << _DRAWN_BITS) // drawn
-    np.minimum(passed, _BEYOND, out=passed)
+    random_values = (states >> _RANDOM_SHIFT) + _ONE
+    threshold = (((indices + _ONE) * (indices + _TWO)) << _RANDOM_BITS) // random_values
+    np.minimum(threshold, _MAX_THRESHOLD, out=threshold)
     # Below 2^53 a double's square root, rounded down, is the whole root.
-    root = np.sqrt(passed.astype(np.float64)).astype(np.uint64)
-    root += root * (root + _ONE) <= passed
+    root = np.sqrt(threshold.astype(np.float64)).astype(np.uint64)
+    root += root * (root + _ONE) <= threshold
     return root - _ONE, states
 
 

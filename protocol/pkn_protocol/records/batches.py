@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pkn_protocol.records.model import Record
 
-BATCH, BATCH_BYTES = "batch", 8
+BATCH_FIELD, BATCH_BYTES = "batch", 8
 
 
 def batch_of(record: Record) -> bytes | None:
     """Read the field of a version or a `place` record. A malformed one counts as absent."""
-    value = record.extra.get(BATCH)
+    value = record.extra.get(BATCH_FIELD)
     return value if type(value) is bytes and len(value) == BATCH_BYTES else None

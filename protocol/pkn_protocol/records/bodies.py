@@ -23,6 +23,7 @@ from pkn_protocol.records.model import (
     Payload,
     Profile,
     Quote,
+    QuoteOccurrence,
     Rating,
     Referral,
     Retraction,
@@ -30,7 +31,6 @@ from pkn_protocol.records.model import (
     Setting,
     Share,
     Tagging,
-    Twins,
     Unknown,
     Vector,
     Vouch,
@@ -44,12 +44,12 @@ BOX_BYTES = 80
 """A libsodium sealed box of 32 bytes: ephemeral key 32, tag 16, ciphertext 32."""
 TAG_BYTES = 16
 NONCE_BYTES = 24
-_GRANT_OWNER = "!owner"
+_GRANT_OWNER_FIELD = "!owner"
 """Programs that do not know the field would take the key for one of the sender's own circles."""
-_STATUS = "!status"
+_STATUS_FIELD = "!status"
 """Programs that do not know the field would show a report of progress as an answer."""
-_FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.FORMER_NAMES + 1, HANDLE_BYTES)
-_EARLIER_MOST = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
+_FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
+_MAX_EARLIER_KEYS_BYTES = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
 
 def read_body(kind: str, fields: Fields) -> Body:
@@ -101,27 +101,27 @@ def _read_item(fields: Fields) -> Item:
     return item
 
 
-def _read_true(fields: Fields, name: str) -> bool:
+def _read_flag(fields: Fields, name: str) -> bool:
     return fields.rest.get(name) is True and fields.flag(name)
 
 
-def _read_referral(item: Fields, name: str, most: int) -> Referral:
+def _read_referral(item: Fields, name: str, max_bytes: int) -> Referral:
     fields = Fields(item.take(name) or {})
-    return Referral(fields.text("asker", most), fields.text("readers", most))
+    return Referral(fields.text("asker", max_bytes), fields.text("readers", max_bytes))
 
 
-def read_path(fields: Fields, name: str, most: int) -> str | None:
-    path = fields.text(name, most)
+def read_path(fields: Fields, name: str, max_bytes: int) -> str | None:
+    path = fields.text(name, max_bytes)
     return None if path_problem(path) else path
 
 
-def read_rank(fields: Fields, name: str, most: int) -> str | None:
-    rank = fields.text(name, most)
+def read_rank(fields: Fields, name: str, max_bytes: int) -> str | None:
+    rank = fields.text(name, max_bytes)
     return rank if is_rank(rank) else None
 
 
 def read_owner(fields: Fields) -> AuthorId | None:
-    key = _read_added(fields, "owner", lambda size: size == KEY_BYTES)
+    key = _read_lenient_bytes(fields, "owner", lambda size: size == KEY_BYTES)
     return None if key is None else AuthorId(key)
 
 
@@ -137,10 +137,10 @@ def read_time(fields: Fields, name: str) -> int | None:
     return value
 
 
-def _read_added(fields: Fields, name: str, is_size: Callable[[int], bool]) -> bytes | None:
+def _read_lenient_bytes(fields: Fields, name: str, is_valid_size: Callable[[int], bool]) -> bytes | None:
     # Earlier programs accept any value here. One of another type or size stays an unknown field.
     value = fields.rest.get(name)
-    if not isinstance(value, bytes) or not is_size(len(value)):
+    if not isinstance(value, bytes) or not is_valid_size(len(value)):
         return None
     fields.take(name)
     return value
@@ -163,15 +163,15 @@ def _read_vectors(value: Value | None) -> tuple[Vector, ...]:
 
 def _write_item(body: Item) -> dict[str, Value]:
     fields: dict[str, Value] = {"title": body.title}
-    for name, value, absent in zip(_ITEM_FIELDS, _item_values(body), _ABSENT, strict=True):
-        if value != absent:
+    for name, value, default in zip(_ITEM_FIELDS, _item_values(body), _ITEM_DEFAULTS, strict=True):
+        if value != default:
             fields[name] = _ITEM_FIELDS[name].write(value)
     return fields
 
 
-def repeated_fields(body: Item) -> dict[str, Any]:
+def inherited_fields(body: Item) -> dict[str, Any]:
     """Select the fields that the next version takes from this one."""
-    return {name: getattr(body, name) for name, field in _ITEM_FIELDS.items() if field.is_repeated}
+    return {name: getattr(body, name) for name, field in _ITEM_FIELDS.items() if field.is_inherited}
 
 
 def _read_comment(fields: Fields) -> Comment:
@@ -180,41 +180,41 @@ def _read_comment(fields: Fields) -> Comment:
         text=fields.text("text", limits.TEXT_BYTES),
         mentions=fields.added("mentions", Fields.authors, limits.MENTIONS) or (),
         base=fields.added("base", Fields.records, limits.REPLACES) or (),
-        patch=_read_added(fields, "patch", lambda size: size > 0),
+        patch=_read_lenient_bytes(fields, "patch", lambda size: size > 0),
         mark=fields.added("mark", Fields.text, limits.NAME_BYTES),
-        quote=fields.added("quote", _read_quote, limits.QUOTE_BYTES),
-        onward=_read_true(fields, "onward"),
-        speaker=fields.added("speaker", Fields.text, limits.REFERRAL_NAME_BYTES),
-        encloses=fields.added("encloses", lambda f, name, _: f.record(name), 0),
-        introduces=_read_true(fields, "introduces"),
-        for_readers=_read_true(fields, "for_readers"),
-        via=fields.added("via", lambda f, name, _: f.record(name), 0),
-        status=fields.added(_STATUS, Fields.text, limits.NAME_BYTES),
+        quote=fields.added("quote", _read_quote, limits.MAX_QUOTE_BYTES),
+        onward=_read_flag(fields, "onward"),
+        speaker=fields.added("speaker", Fields.text, limits.MAX_REFERRAL_NAME_BYTES),
+        encloses=fields.added("encloses", lambda fields, name, _: fields.record(name), 0),
+        introduces=_read_flag(fields, "introduces"),
+        for_readers=_read_flag(fields, "for_readers"),
+        via=fields.added("via", lambda fields, name, _: fields.record(name), 0),
+        status=fields.added(_STATUS_FIELD, Fields.text, limits.NAME_BYTES),
     )
 
 
-def _read_quote(comment: Fields, name: str, most: int) -> Quote:
+def _read_quote(comment: Fields, name: str, max_bytes: int) -> Quote:
     fields = Fields(comment.take(name) or {})
-    exact, twins = fields.text("exact", most), None
-    before, after = (fields.optional_text(one, limits.QUOTE_CONTEXT_BYTES) for one in ("before", "after"))
+    exact, occurrence = fields.text("exact", max_bytes), None
+    before, after = (fields.optional_text(key, limits.MAX_QUOTE_CONTEXT_BYTES) for key in ("before", "after"))
     if (count := fields.optional_integer("count", 2, limits.TIME_MOST)) is not None:
-        likeness = fields.integer("likeness", 0, 2 * limits.QUOTE_CONTEXT_BYTES)
-        twins = Twins(fields.integer("index", 0, count - 1), count, likeness)
-    return Quote(exact, before or "", after or "", twins)
+        likeness = fields.integer("likeness", 0, 2 * limits.MAX_QUOTE_CONTEXT_BYTES)
+        occurrence = QuoteOccurrence(fields.integer("index", 0, count - 1), count, likeness)
+    return Quote(exact, before or "", after or "", occurrence)
 
 
 def _write_quote(quote: Quote) -> dict[str, Value]:
-    value = _some(exact=quote.exact, before=quote.before, after=quote.after)
-    if (twins := quote.twins) is not None:
-        value |= {"index": twins.index, "count": twins.count, "likeness": twins.likeness}
+    value = _omit_empty(exact=quote.exact, before=quote.before, after=quote.after)
+    if (occurrence := quote.twins) is not None:
+        value |= {"index": occurrence.index, "count": occurrence.count, "likeness": occurrence.likeness}
     return value
 
 
 def _write_comment(body: Comment) -> dict[str, Value]:
     fields: dict[str, Value] = {"about": CidLink(body.about), "text": body.text}
     if body.status is not None:
-        fields[_STATUS] = body.status
-    return fields | _some(
+        fields[_STATUS_FIELD] = body.status
+    return fields | _omit_empty(
         mentions=list(body.mentions) or None,
         base=[CidLink(cid) for cid in body.base] or None,
         patch=body.patch,
@@ -242,10 +242,10 @@ def _read_grant(fields: Fields) -> Grant:
     packed = fields.bytes("boxes", BOX_BYTES, BOX_BYTES * limits.GRANT_BOXES)
     if len(packed) % BOX_BYTES:
         raise BadField(f"boxes: a multiple of {BOX_BYTES} bytes is expected")
-    boxes = tuple(packed[at : at + BOX_BYTES] for at in range(0, len(packed), BOX_BYTES))
-    earlier = fields.optional_bytes("earlier", 1, _EARLIER_MOST) or b""
+    boxes = tuple(packed[offset : offset + BOX_BYTES] for offset in range(0, len(packed), BOX_BYTES))
+    earlier = fields.optional_bytes("earlier", 1, _MAX_EARLIER_KEYS_BYTES) or b""
     part = fields.optional_integer("part", 1, 65535) or 0
-    owner = fields.optional_bytes(_GRANT_OWNER, KEY_BYTES, KEY_BYTES)
+    owner = fields.optional_bytes(_GRANT_OWNER_FIELD, KEY_BYTES, KEY_BYTES)
     return Grant(tag, epoch, boxes, earlier, part, None if owner is None else AuthorId(owner))
 
 
@@ -257,126 +257,145 @@ def _write_grant(body: Body) -> dict[str, Value]:
     if body.part:
         fields["part"] = body.part
     if body.owner is not None:
-        fields[_GRANT_OWNER] = body.owner
+        fields[_GRANT_OWNER_FIELD] = body.owner
     return fields
 
 
-def _some(**fields: Value | None) -> dict[str, Value]:
+def _omit_empty(**fields: Value | None) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value is not None and value != ""}
 
 
-class _Field(NamedTuple):
+class _FieldCodec(NamedTuple):
     """The codec of an item's optional field. `read` returns None for a value that counts as absent."""
 
     read: Callable[[Fields, str], Any]
     write: Callable[[Any], Value] = lambda value: value
-    is_repeated: bool = False
+    is_inherited: bool = False
 
 
-def _text(most: int) -> _Field:
-    return _Field(lambda fields, name: fields.optional_text(name, most))
+def _text_codec(max_bytes: int) -> _FieldCodec:
+    return _FieldCodec(lambda fields, name: fields.optional_text(name, max_bytes))
 
 
-def _bytes(is_size: Callable[[int], bool]) -> _Field:
-    return _Field(lambda fields, name: _read_added(fields, name, is_size))
+def _bytes_codec(is_valid_size: Callable[[int], bool]) -> _FieldCodec:
+    return _FieldCodec(lambda fields, name: _read_lenient_bytes(fields, name, is_valid_size))
 
 
-def _added(read: Callable[[Fields, str, int], object], most: int = 0) -> Callable[[Fields, str], Any]:
-    return lambda fields, name: fields.added(name, read, most)
+def _lenient_reader(
+    read: Callable[[Fields, str, int], object], limit: int = 0
+) -> Callable[[Fields, str], Any]:
+    return lambda fields, name: fields.added(name, read, limit)
 
 
-def _links(ids: Iterable[Cid]) -> Value:
+def _write_links(ids: Iterable[Cid]) -> Value:
     return [CidLink(cid) for cid in ids]
 
 
 _ITEM_FIELDS = {
-    "tags": _Field(lambda f, name: f.texts(name, limits.TAGS, limits.TAG_BYTES), list),
-    "lang": _text(limits.LANG_BYTES),
-    "excerpt": _text(limits.EXCERPT_BYTES),
-    "sketch": _Field(lambda f, name: f.optional_bytes(name, 1, limits.SKETCH_BYTES)),
-    "payload": _Field(lambda f, name: read_payload(f.take(name)), write_payload),
-    "derived_from": _Field(Fields.optional_record, CidLink, is_repeated=True),
-    "links": _Field(lambda f, name: f.records(name, limits.LINKS), _links),
-    "url": _text(limits.URL_BYTES),
-    "name": _text(limits.NAME_BYTES),
-    "vectors": _Field(
-        lambda f, name: _read_vectors(f.take(name)), lambda v: {one.model: one.data for one in v}
+    "tags": _FieldCodec(lambda fields, name: fields.texts(name, limits.TAGS, limits.TAG_BYTES), list),
+    "lang": _text_codec(limits.LANG_BYTES),
+    "excerpt": _text_codec(limits.EXCERPT_BYTES),
+    "sketch": _FieldCodec(lambda fields, name: fields.optional_bytes(name, 1, limits.SKETCH_BYTES)),
+    "payload": _FieldCodec(lambda fields, name: read_payload(fields.take(name)), write_payload),
+    "derived_from": _FieldCodec(Fields.optional_record, CidLink, is_inherited=True),
+    "links": _FieldCodec(lambda fields, name: fields.records(name, limits.LINKS), _write_links),
+    "url": _text_codec(limits.URL_BYTES),
+    "name": _text_codec(limits.NAME_BYTES),
+    "vectors": _FieldCodec(
+        lambda fields, name: _read_vectors(fields.take(name)),
+        lambda vectors: {vector.model: vector.data for vector in vectors},
     ),
-    "page_sketch": _bytes(lambda _: True),
-    "targets": _bytes(lambda size: size % ENTRY_BYTES == 0),
-    "handle": _bytes(lambda size: size == HANDLE_BYTES),
-    "path": _Field(_added(read_path, limits.PATH_BYTES)),
-    "was": _Field(_added(Fields.records, limits.EARLIER_ITEMS), _links),
-    "annex": _Field(_added(lambda f, name, _: f.record(name)), CidLink, is_repeated=True),
-    "mentions": _Field(_added(Fields.authors, limits.MENTIONS), list),
-    "editors": _Field(_added(Fields.text, limits.NAME_BYTES)),
-    "owner": _Field(lambda f, _: read_owner(f)),
-    "formerly": _bytes(lambda size: size in _FORMERLY_SIZES),
-    "rank": _Field(_added(read_rank, limits.RANK_BYTES)),
-    "placed": _Field(read_time),
-    "source": _bytes(lambda size: size == HANDLE_BYTES),
-    "joined": _Field(_read_true),
-    "writers": _Field(_added(Fields.authors, limits.WRITERS), list),
-    "draft": _bytes(lambda size: size in limits.DRAFT_SIZES),
-    "cleaned": _Field(read_time),
-    "ended": _Field(lambda f, _: read_ended(f)),
-    "copied": _Field(_read_true),
-    "onward": _Field(_read_true, is_repeated=True),
-    "relays": _Field(_read_true, is_repeated=True),
-    "feed": _Field(_added(Fields.text, limits.NAME_BYTES), is_repeated=True),
-    "own_title": _Field(_read_true, is_repeated=True),
-    "duration": _Field(read_time),
-    "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),
-    "answers": _Field(_added(lambda f, name, _: f.record(name)), CidLink, is_repeated=True),
-    "speaker": _Field(_added(Fields.text, limits.REFERRAL_NAME_BYTES), is_repeated=True),
+    "page_sketch": _bytes_codec(lambda _: True),
+    "targets": _bytes_codec(lambda size: size % ENTRY_BYTES == 0),
+    "handle": _bytes_codec(lambda size: size == HANDLE_BYTES),
+    "path": _FieldCodec(_lenient_reader(read_path, limits.PATH_BYTES)),
+    "was": _FieldCodec(_lenient_reader(Fields.records, limits.EARLIER_ITEMS), _write_links),
+    "annex": _FieldCodec(
+        _lenient_reader(lambda fields, name, _: fields.record(name)), CidLink, is_inherited=True
+    ),
+    "mentions": _FieldCodec(_lenient_reader(Fields.authors, limits.MENTIONS), list),
+    "editors": _FieldCodec(_lenient_reader(Fields.text, limits.NAME_BYTES)),
+    "owner": _FieldCodec(lambda fields, _: read_owner(fields)),
+    "formerly": _bytes_codec(lambda size: size in _FORMERLY_SIZES),
+    "rank": _FieldCodec(_lenient_reader(read_rank, limits.MAX_RANK_BYTES)),
+    "placed": _FieldCodec(read_time),
+    "source": _bytes_codec(lambda size: size == HANDLE_BYTES),
+    "joined": _FieldCodec(_read_flag),
+    "writers": _FieldCodec(_lenient_reader(Fields.authors, limits.MAX_CO_WRITERS), list),
+    "draft": _bytes_codec(lambda size: size in limits.DRAFT_FIELD_SIZES),
+    "cleaned": _FieldCodec(read_time),
+    "ended": _FieldCodec(lambda fields, _: read_ended(fields)),
+    "copied": _FieldCodec(_read_flag),
+    "onward": _FieldCodec(_read_flag, is_inherited=True),
+    "relays": _FieldCodec(_read_flag, is_inherited=True),
+    "feed": _FieldCodec(_lenient_reader(Fields.text, limits.NAME_BYTES), is_inherited=True),
+    "own_title": _FieldCodec(_read_flag, is_inherited=True),
+    "duration": _FieldCodec(read_time),
+    "referral": _FieldCodec(
+        _lenient_reader(_read_referral, limits.MAX_REFERRAL_NAME_BYTES), asdict, is_inherited=True
+    ),
+    "answers": _FieldCodec(
+        _lenient_reader(lambda fields, name, _: fields.record(name)), CidLink, is_inherited=True
+    ),
+    "speaker": _FieldCodec(_lenient_reader(Fields.text, limits.MAX_REFERRAL_NAME_BYTES), is_inherited=True),
 }
 """One row for each attribute of `Item` but the title. Its default there stands for an absent field."""
 _item_values = attrgetter(*_ITEM_FIELDS)
-_ABSENT = _item_values(Item(""))
+_ITEM_DEFAULTS = _item_values(Item(""))
 
 _READERS: dict[str, Callable[[Fields], Body]] = {
     **dict.fromkeys(ITEM_KINDS, _read_item),
     "comment": _read_comment,
-    "rating": lambda f: Rating(f.record("about"), f.integer("value", 1, 5)),
-    "tagging": lambda f: Tagging(f.record("about"), f.texts("tags", limits.TAGS, limits.TAG_BYTES)),
-    "share": lambda f: Share(f.record("about"), f.optional_text("note", limits.TEXT_BYTES) or ""),
+    "rating": lambda fields: Rating(fields.record("about"), fields.integer("value", 1, 5)),
+    "tagging": lambda fields: Tagging(
+        fields.record("about"), fields.texts("tags", limits.TAGS, limits.TAG_BYTES)
+    ),
+    "share": lambda fields: Share(
+        fields.record("about"), fields.optional_text("note", limits.TEXT_BYTES) or ""
+    ),
     "retraction": _read_retraction,
-    "profile": lambda f: Profile(
-        f.text("name", limits.NAME_BYTES), f.optional_text("description", limits.DESCRIPTION_BYTES) or ""
+    "profile": lambda fields: Profile(
+        fields.text("name", limits.NAME_BYTES),
+        fields.optional_text("description", limits.DESCRIPTION_BYTES) or "",
     ),
-    "vouch": lambda f: Vouch(AuthorId(f.bytes("person", KEY_BYTES)), f.flag("vouched")),
-    "device": lambda f: Device(
-        DeviceId(f.bytes("device", KEY_BYTES)),
-        f.text("name", limits.NAME_BYTES),
-        f.bytes("countersig", SIGNATURE_BYTES),
+    "vouch": lambda fields: Vouch(AuthorId(fields.bytes("person", KEY_BYTES)), fields.flag("vouched")),
+    "device": lambda fields: Device(
+        DeviceId(fields.bytes("device", KEY_BYTES)),
+        fields.text("name", limits.NAME_BYTES),
+        fields.bytes("countersig", SIGNATURE_BYTES),
     ),
-    "setting": lambda f: Setting(
-        f.text("key", limits.SETTING_KEY_BYTES), f.bytes("value", 0, limits.SETTING_VALUE_BYTES)
+    "setting": lambda fields: Setting(
+        fields.text("key", limits.SETTING_KEY_BYTES), fields.bytes("value", 0, limits.SETTING_VALUE_BYTES)
     ),
     "grant": _read_grant,
-    "sealed": lambda f: Sealed(
-        f.bytes("tag", TAG_BYTES),
-        f.bytes("nonce", NONCE_BYTES),
-        f.bytes("commitment", KEY_BYTES),
-        f.bytes("box", 17, limits.RECORD_BYTES),
+    "sealed": lambda fields: Sealed(
+        fields.bytes("tag", TAG_BYTES),
+        fields.bytes("nonce", NONCE_BYTES),
+        fields.bytes("commitment", KEY_BYTES),
+        fields.bytes("box", 17, limits.RECORD_BYTES),
     ),
 }
 
 _WRITERS: dict[type, Callable[..., dict[str, Value]]] = {
     Item: _write_item,
     Comment: _write_comment,
-    Rating: lambda b: {"about": CidLink(b.about), "value": b.value},
-    Tagging: lambda b: {"about": CidLink(b.about), "tags": list(b.tags)},
-    Share: lambda b: _some(about=CidLink(b.about), note=b.note),
-    Retraction: lambda b: {},
-    DeviceRetraction: lambda b: _some(
-        device=b.device, payload=None if b.remaining is None else write_payload(b.remaining)
+    Rating: lambda body: {"about": CidLink(body.about), "value": body.value},
+    Tagging: lambda body: {"about": CidLink(body.about), "tags": list(body.tags)},
+    Share: lambda body: _omit_empty(about=CidLink(body.about), note=body.note),
+    Retraction: lambda body: {},
+    DeviceRetraction: lambda body: _omit_empty(
+        device=body.device, payload=None if body.remaining is None else write_payload(body.remaining)
     ),
-    Profile: lambda b: _some(name=b.name, description=b.description),
-    Vouch: lambda b: {"person": b.person, "vouched": b.vouched},
-    Device: lambda b: {"device": b.device, "name": b.name, "countersig": b.countersignature},
-    Setting: lambda b: {"key": b.key, "value": b.value},
+    Profile: lambda body: _omit_empty(name=body.name, description=body.description),
+    Vouch: lambda body: {"person": body.person, "vouched": body.vouched},
+    Device: lambda body: {"device": body.device, "name": body.name, "countersig": body.countersignature},
+    Setting: lambda body: {"key": body.key, "value": body.value},
     Grant: _write_grant,
-    Sealed: lambda b: {"tag": b.tag, "nonce": b.nonce, "commitment": b.commitment, "box": b.box},
-    Unknown: lambda b: {},
+    Sealed: lambda body: {
+        "tag": body.tag,
+        "nonce": body.nonce,
+        "commitment": body.commitment,
+        "box": body.box,
+    },
+    Unknown: lambda body: {},
 }

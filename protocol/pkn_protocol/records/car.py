@@ -17,10 +17,10 @@ HEADER_BYTES = 64 * 1024
 SECTION_BYTES = CID_BYTES + BLOCK_BYTES
 """The largest block that records and payloads have, behind its CID."""
 _MAX_ROOTS = 1024
-_VARINT_BYTES = 9
+_MAX_VARINT_BYTES = 9
 """Of 7 bits each (multiformats, unsigned varint)."""
 _ROOTS_FIELD = b"\x65roots"
-_VERSION_TWO = b"\x0a\xa1\x67version\x02"
+_CAR_V2_PREFIX = b"\x0a\xa1\x67version\x02"
 """The beginning of every CARv2."""
 
 
@@ -50,18 +50,18 @@ class Section:
 
 def is_archive(head: bytes) -> bool:
     """Whether a file that begins so (64 bytes or more) is a CARv1 or CARv2."""
-    return head.startswith(_VERSION_TWO) or _ROOTS_FIELD in head[1:12]
+    return head.startswith(_CAR_V2_PREFIX) or _ROOTS_FIELD in head[1:12]
 
 
 def header_bytes(roots: Sequence[Cid]) -> bytes:
     """Write the beginning of an archive."""
     header = encode({"roots": [CidLink(root) for root in roots], "version": 1})
-    return _varint(len(header)) + header
+    return _encode_varint(len(header)) + header
 
 
 def section_bytes(cid: Cid, block: bytes) -> bytes:
     """Write one block."""
-    return _varint(CID_BYTES + len(block)) + cid + block
+    return _encode_varint(CID_BYTES + len(block)) + cid + block
 
 
 class ArchiveReader:
@@ -75,11 +75,11 @@ class ArchiveReader:
         """
         self._read = read
         self.offset = 0
-        length = self._length(HEADER_BYTES)
+        length = self._read_length(HEADER_BYTES)
         if length is None:
             raise BadArchive("the file is empty", 0)
         try:
-            fields = Fields(decode(self._exactly(length), most_bytes=HEADER_BYTES))
+            fields = Fields(decode(self._read_exactly(length), most_bytes=HEADER_BYTES))
             version = fields.integer("version", 1, 2**31)
             if version != 1:
                 raise BadArchive(f"it is a CAR of version {version}, and only version 1 can be read", 0)
@@ -95,34 +95,34 @@ class ArchiveReader:
             BadArchive: the rest cannot be read. All blocks before it were given.
         """
         while True:
-            begin = self.offset
-            length = self._length(SECTION_BYTES)
+            start = self.offset
+            length = self._read_length(SECTION_BYTES)
             if length is None:
                 return
-            data = self._exactly(length)
+            data = self._read_exactly(length)
             cid = Cid(data[:CID_BYTES])
             if not (is_record_cid(cid) or is_raw_cid(cid)):
-                raise BadArchive("a block has a name of another kind than pkn uses", begin)
-            yield Section(cid, data[CID_BYTES:], begin)
+                raise BadArchive("a block has a name of another kind than pkn uses", start)
+            yield Section(cid, data[CID_BYTES:], start)
 
-    def _length(self, most: int) -> int | None:
+    def _read_length(self, max_length: int) -> int | None:
         """The length that stands here; None at the end."""
-        begin, value = self.offset, 0
-        for place in range(_VARINT_BYTES):
+        start, value = self.offset, 0
+        for index in range(_MAX_VARINT_BYTES):
             byte = self._read(1)
             if not byte:
-                if place == 0:
+                if index == 0:
                     return None
-                raise BadArchive("it ends within a length", begin)
+                raise BadArchive("it ends within a length", start)
             self.offset += 1
-            value |= (byte[0] & 0x7F) << (7 * place)
+            value |= (byte[0] & 0x7F) << (7 * index)
             if byte[0] < 0x80:
                 break
-        if not 0 < value <= most:
-            raise BadArchive(f"a part of {value} bytes, where at most {most} are possible", begin)
+        if not 0 < value <= max_length:
+            raise BadArchive(f"a part of {value} bytes, where at most {max_length} are possible", start)
         return value
 
-    def _exactly(self, length: int) -> bytes:
+    def _read_exactly(self, length: int) -> bytes:
         data = self._read(length)
         self.offset += len(data)
         if len(data) != length:
@@ -130,10 +130,10 @@ class ArchiveReader:
         return data
 
 
-def _varint(value: int) -> bytes:
-    written = bytearray()
+def _encode_varint(value: int) -> bytes:
+    encoded = bytearray()
     while value >= 0x80:
-        written.append(value & 0x7F | 0x80)
+        encoded.append(value & 0x7F | 0x80)
         value >>= 7
-    written.append(value)
-    return bytes(written)
+    encoded.append(value)
+    return bytes(encoded)

@@ -39,11 +39,11 @@ class CidLink:
 
 
 _IS_CBOR2_5 = hasattr(cbor2, "FrozenDict")
-_OTHER_TAGS = (0, 1, 2, 3, 4, 5, 25, 28, 29, 30, 35, 36, 37, 100, 256, 258, 260, 261, 1004, 43000, 55799)
+_REFUSED_TAGS = (0, 1, 2, 3, 4, 5, 25, 28, 29, 30, 35, 36, 37, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 """Tags that cbor2 reads itself (dates, regular expressions, shared values); a record has none of them."""
 _LINK_BYTES = CID_BYTES + 5
 """Two bytes of the tag, two of the length, the zero byte, the CID."""
-_MAPS_KEPT = 256
+_KEY_CACHE_SIZE = 256
 """Kinds of maps whose keys are remembered; a few dozen are in use."""
 
 Value: TypeAlias = "int | bool | str | bytes | CidLink | Sequence[Value] | Mapping[str, Value]"
@@ -61,19 +61,19 @@ def encode(value: Value) -> bytes:
     Raises:
         BadEncoding: a value outside the data model (floats, None, large integers, NUL in text).
     """
-    return _written(value, check=True)
+    return _encode(value, check=True)
 
 
 def encode_checked(value: Value) -> bytes:
     """The canonical encoding of a value that lies within the data model."""
-    return _written(value, check=False)
+    return _encode(value, check=False)
 
 
-def _written(value: Value, *, check: bool) -> bytes:
+def _encode(value: Value, *, check: bool) -> bytes:
     try:
-        ordered = _in_order(value)
+        ordered = _with_sorted_keys(value)
         if check:
-            _check(ordered, MAX_NESTING_DEPTH)
+            _check_and_measure(ordered, MAX_NESTING_DEPTH)
         return cbor2.dumps(ordered, default=_write_link)
     except BadEncoding:
         raise
@@ -91,15 +91,15 @@ def decode(block: bytes, *, most_bytes: int, most_levels: int = MAX_NESTING_DEPT
     if len(block) > most_bytes:
         raise BadEncoding(f"{len(block)} bytes; at most {most_bytes} are allowed")
     try:
-        value = _loaded(block)
+        value = _load_cbor(block)
     except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError) as error:
         raise BadEncoding(f"not canonical DAG-CBOR: {error}") from error
-    if _check(value, most_levels) != len(block):
+    if _check_and_measure(value, most_levels) != len(block):
         raise BadEncoding("not canonical DAG-CBOR: a length or an integer is not in its shortest form")
     return cast("Value", value)
 
 
-def _loaded(block: bytes) -> object:
+def _load_cbor(block: bytes) -> object:
     if _IS_CBOR2_5:
         check_heads(block)
         # A key that stands twice shows in the length.
@@ -107,7 +107,7 @@ def _loaded(block: bytes) -> object:
         return cbor2.loads(block, tag_hook=hook, max_depth=2 * MAX_NESTING_DEPTH)
     return cbor2.loads(
         block,
-        semantic_decoders=_TAGS,
+        semantic_decoders=_TAG_DECODERS,
         tag_hook=_refuse_tag,
         max_depth=2 * MAX_NESTING_DEPTH,
         allow_indefinite=False,
@@ -138,7 +138,7 @@ def _refuse_tag(_value: object, _immutable: bool) -> NoReturn:
     raise ValueError("a tag other than that of links")
 
 
-_TAGS = {**dict.fromkeys(_OTHER_TAGS, _refuse_tag), LINK_TAG: _read_link}
+_TAG_DECODERS = {**dict.fromkeys(_REFUSED_TAGS, _refuse_tag), LINK_TAG: _read_link}
 
 
 def _write_link(encoder: cbor2.CBOREncoder, value: object) -> None:
@@ -147,37 +147,37 @@ def _write_link(encoder: cbor2.CBOREncoder, value: object) -> None:
     encoder.encode(cbor2.CBORTag(LINK_TAG, b"\0" + value.cid_bytes))
 
 
-_SINGLE = frozenset({bytes, int, str})
+_SCALAR_TYPES = frozenset({bytes, int, str})
 """Kinds of values that hold no others."""
 
 
-def _in_order(value: object) -> object:
+def _with_sorted_keys(value: object) -> object:
     """The same value, the keys of its maps in canonical order."""
     kind = type(value)
     if kind is dict:
-        parts = cast("dict[str, object]", value)
+        mapping = cast("dict[str, object]", value)
         return {
-            key: part if type(part := parts[key]) in _SINGLE else _in_order(part)
-            for key in _sorted_keys(tuple(parts))
+            key: child if type(child := mapping[key]) in _SCALAR_TYPES else _with_sorted_keys(child)
+            for key in _sorted_keys(tuple(mapping))
         }
     if kind is list or kind is tuple:
-        return [_in_order(part) for part in cast("list[object]", value)]
+        return [_with_sorted_keys(child) for child in cast("list[object]", value)]
     return value
 
 
-@lru_cache(maxsize=_MAPS_KEPT)
+@lru_cache(maxsize=_KEY_CACHE_SIZE)
 def _sorted_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
     """Shorter keys first, then by their bytes, which sort as code points do."""
     if not all(type(key) is str for key in keys):
         raise BadEncoding("a map key that is no text")
-    return tuple(sorted(keys, key=lambda key: (_text_bytes(key), key)))
+    return tuple(sorted(keys, key=lambda key: (_utf8_size(key), key)))
 
 
-def _text_bytes(text: str) -> int:
+def _utf8_size(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode("utf-8"))
 
 
-def _head_bytes(number: int) -> int:
+def _head_size(number: int) -> int:
     """How many bytes a length, or an integer from 0 on, takes."""
     if number < 24:
         return 1
@@ -188,35 +188,35 @@ def _head_bytes(number: int) -> int:
     return 5 if number < 1 << 32 else 9
 
 
-@lru_cache(maxsize=_MAPS_KEPT)
-def _keys_bytes(keys: tuple[object, ...]) -> int:
+@lru_cache(maxsize=_KEY_CACHE_SIZE)
+def _measure_keys(keys: tuple[object, ...]) -> int:
     """How many bytes the keys of a map take. Maps of one kind have the same ones.
 
     Raises:
         BadEncoding: they are no texts, or not in canonical order.
     """
-    size, last = 0, (-1, "")
+    size, previous = 0, (-1, "")
     for key in keys:
         if type(key) is not str or "\0" in key:
             raise BadEncoding("a map key that is no text")
-        place = _text_bytes(key), key
-        if place <= last:
+        sort_key = _utf8_size(key), key
+        if sort_key <= previous:
             raise BadEncoding("not canonical DAG-CBOR: the keys of a map are not in order")
-        last = place
-        size += _head_bytes(place[0]) + place[0]
+        previous = sort_key
+        size += _head_size(sort_key[0]) + sort_key[0]
     return size
 
 
-def _check(value: object, levels: int) -> int:
+def _check_and_measure(value: object, levels_left: int) -> int:
     """Hold a value against the data model, and count the bytes of its canonical encoding.
 
     Raises:
         BadEncoding: it lies outside the data model, or the keys of a map are not in order.
     """
-    return _check_all((value,), levels)
+    return _check_and_measure_all((value,), levels_left)
 
 
-def _check_all(values: Iterable[Any], levels: int) -> int:
+def _check_and_measure_all(values: Iterable[Any], levels_left: int) -> int:
     # One call a container, not one a value: this runs for each record and each message.
     size = 0
     for value in values:
@@ -226,23 +226,23 @@ def _check_all(values: Iterable[Any], levels: int) -> int:
             if kind is str and "\0" in value:
                 raise BadEncoding("text with a NUL character")
             length = len(value) if kind is bytes or value.isascii() else len(value.encode("utf-8"))
-            size += length + (1 if length < 24 else 2 if length < 256 else _head_bytes(length))
+            size += length + (1 if length < 24 else 2 if length < 256 else _head_size(length))
         elif kind is int:
             if not -LARGEST_INTEGER <= value <= LARGEST_INTEGER:
                 raise BadEncoding("an integer beyond 2^53")
-            size += _head_bytes(value if value >= 0 else -1 - value)
+            size += _head_size(value if value >= 0 else -1 - value)
         elif kind is CidLink:
             size += _LINK_BYTES
         elif kind is bool:
             size += 1
         elif kind is dict or kind is list or kind is tuple:
-            if levels <= 0:
+            if levels_left <= 0:
                 raise BadEncoding("nested too deep")
-            size += _head_bytes(len(value))
+            size += _head_size(len(value))
             if kind is dict:
-                size += _keys_bytes(tuple(value)) + _check_all(value.values(), levels - 1)
+                size += _measure_keys(tuple(value)) + _check_and_measure_all(value.values(), levels_left - 1)
             else:
-                size += _check_all(value, levels - 1)
+                size += _check_and_measure_all(value, levels_left - 1)
         else:
             raise BadEncoding(f"a value of a kind that records do not have ({kind.__name__})")
     return size

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 LINK_TAG = 42
-_STRINGS, _TAG = (2, 3), 6
+_STRING_MAJOR_TYPES, _TAG_MAJOR_TYPE = (2, 3), 6
 
 
 def check_heads(block: bytes) -> None:
@@ -11,19 +11,19 @@ def check_heads(block: bytes) -> None:
 
     cbor2 5 would act on such a tag, and for one it compiles a regular expression.
     """
-    place = 0
-    while place < len(block):
-        major, number = divmod(block[place], 32)
-        place += 1
-        if number > 27:
+    offset = 0
+    while offset < len(block):
+        major, argument = divmod(block[offset], 32)
+        offset += 1
+        if argument > 27:
             raise ValueError("an indefinite length")
-        if number >= 24:
-            size = 1 << (number - 24)
-            number = int.from_bytes(block[place : place + size])
-            place += size
-        if major in _STRINGS:
-            place += number
-        elif major == _TAG and number != LINK_TAG:
+        if argument >= 24:
+            size = 1 << (argument - 24)
+            argument = int.from_bytes(block[offset : offset + size])
+            offset += size
+        if major in _STRING_MAJOR_TYPES:
+            offset += argument
+        elif major == _TAG_MAJOR_TYPE and argument != LINK_TAG:
             raise ValueError("a tag other than that of links")
-    if place > len(block):
+    if offset > len(block):
         raise ValueError("it ends too early")

@@ -23,14 +23,14 @@ from pkn_protocol.records.model import Grant, Record, Sealed
 from pkn_protocol.records.signing import Ed25519Key, SigningKey, is_valid_public_key
 from pkn_protocol.values import dataclass
 
-_TAG_PERSON = b"pkn circle tag 1"
-_EPOCH_PERSON = b"pkn epoch id   1"
-_RECORD_PERSON = b"pkn record key 1"
-_COMMIT_PERSON = b"pkn commitment 1"
-_EARLIER_PERSON = b"pkn earlier    1"
-_MEMBER_PERSON = b"pkn membership 1"
-_OPEN_PERSON = b"pkn membership 2"
-_BARE_PERSON = b"pkn membership 3"
+_TAG_DOMAIN = b"pkn circle tag 1"
+_EPOCH_DOMAIN = b"pkn epoch id   1"
+_RECORD_KEY_DOMAIN = b"pkn record key 1"
+_COMMITMENT_DOMAIN = b"pkn commitment 1"
+_EARLIER_KEYS_DOMAIN = b"pkn earlier    1"
+_MEMBER_PROOF_DOMAIN = b"pkn membership 1"
+_OPEN_PROOF_DOMAIN = b"pkn membership 2"
+_BARE_PROOF_DOMAIN = b"pkn membership 3"
 PROOF_BYTES = 32
 CIRCLE_FIELD = "circle"
 """Of a grant: the circle's name, where it is not `trusted`."""
@@ -53,12 +53,12 @@ class EpochKey:
     @property
     def epoch_id(self) -> bytes:
         """The epoch's name, 32 bytes: the hash of its key, so that two epochs cannot collide."""
-        return blake2b(self.secret, digest_size=32, person=_EPOCH_PERSON).digest()
+        return blake2b(self.secret, digest_size=32, person=_EPOCH_DOMAIN).digest()
 
     @cached_property
     def tag(self) -> bytes:
         """16 bytes that only members can link to the circle."""
-        return _keyed(self.secret, b"", TAG_BYTES, _TAG_PERSON)
+        return _keyed_hash(self.secret, b"", TAG_BYTES, _TAG_DOMAIN)
 
 
 def circle_of_one(person: AuthorId) -> str:
@@ -96,11 +96,11 @@ def seal_record(inner: Record, *, epoch: EpochKey, key: SigningKey, nonce: bytes
     """
     if inner.audience is None or len(nonce) != NONCE_BYTES:
         raise RecordError("a record to be sealed names its audience, and the nonce has 24 bytes")
-    record_key = _keyed(epoch.secret, nonce, KEY_BYTES, _RECORD_PERSON)
+    record_key = _keyed_hash(epoch.secret, nonce, KEY_BYTES, _RECORD_KEY_DOMAIN)
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        inner.block, _associated(inner.author, inner.time, epoch.tag), nonce, record_key
+        inner.block, _associated_data(inner.author, inner.time, epoch.tag), nonce, record_key
     )
-    body = Sealed(epoch.tag, nonce, _keyed(record_key, b"", KEY_BYTES, _COMMIT_PERSON), bytes(box))
+    body = Sealed(epoch.tag, nonce, _keyed_hash(record_key, b"", KEY_BYTES, _COMMITMENT_DOMAIN), bytes(box))
     return sign_record(
         author=inner.author, key=key, time=inner.time, kind="sealed", body=body, expires=inner.expires
     )
@@ -125,12 +125,12 @@ def open_unverified(outer: Record, epoch: EpochKey) -> Record:
     body = outer.body
     if not isinstance(body, Sealed) or not compare_digest(body.tag, epoch.tag):
         raise CannotOpen("not sealed under this epoch")
-    record_key = _keyed(epoch.secret, body.nonce, KEY_BYTES, _RECORD_PERSON)
-    if not compare_digest(_keyed(record_key, b"", KEY_BYTES, _COMMIT_PERSON), body.commitment):
+    record_key = _keyed_hash(epoch.secret, body.nonce, KEY_BYTES, _RECORD_KEY_DOMAIN)
+    if not compare_digest(_keyed_hash(record_key, b"", KEY_BYTES, _COMMITMENT_DOMAIN), body.commitment):
         raise CannotOpen("the commitment is to another key")
     try:
         block = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
-            body.box, _associated(outer.author, outer.time, body.tag), body.nonce, record_key
+            body.box, _associated_data(outer.author, outer.time, body.tag), body.nonce, record_key
         )
         inner = decode_record(bytes(block))
     except (nacl.exceptions.CryptoError, RecordError, BadEncoding, ValueError) as error:
@@ -161,22 +161,30 @@ def grant_bodies(
     count = grant_boxes(len(members))
     if len(seeds) != count * KEY_BYTES or len(nonce) != NONCE_BYTES:
         raise ValueError("the random bytes do not have the length that these members need")
-    parts = [seeds[at : at + KEY_BYTES] for at in range(0, len(seeds), KEY_BYTES)]
-    boxes = [seal_box(epoch.secret, device, seed) for device, seed in zip(members, parts, strict=False)]
-    boxes += [_padding(seed) for seed in parts[len(members) :]]
+    box_seeds = [seeds[offset : offset + KEY_BYTES] for offset in range(0, len(seeds), KEY_BYTES)]
+    boxes = [seal_box(epoch.secret, device, seed) for device, seed in zip(members, box_seeds, strict=False)]
+    boxes += [_dummy_box(seed) for seed in box_seeds[len(members) :]]
     # In the order of their bytes: where a member's box stands says nothing about when it joined.
     boxes.sort()
-    kept = b"".join(key.secret for key in earlier[: limits.EARLIER_KEYS])
+    earlier_secrets = b"".join(key.secret for key in earlier[: limits.EARLIER_KEYS])
     sealed_earlier = b""
-    if kept:
-        earlier_key = _keyed(epoch.secret, nonce, KEY_BYTES, _EARLIER_PERSON)
+    if earlier_secrets:
+        earlier_key = _keyed_hash(epoch.secret, nonce, KEY_BYTES, _EARLIER_KEYS_DOMAIN)
         sealed_earlier = nonce + bytes(
-            nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(kept, epoch.tag, nonce, earlier_key)
+            nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
+                earlier_secrets, epoch.tag, nonce, earlier_key
+            )
         )
-    step = limits.GRANT_BOXES
+    boxes_per_grant = limits.GRANT_BOXES
     return [
-        Grant(epoch.tag, epoch.epoch_id, tuple(boxes[at : at + step]), sealed_earlier, at // step)
-        for at in range(0, len(boxes), step)
+        Grant(
+            epoch.tag,
+            epoch.epoch_id,
+            tuple(boxes[offset : offset + boxes_per_grant]),
+            sealed_earlier,
+            offset // boxes_per_grant,
+        )
+        for offset in range(0, len(boxes), boxes_per_grant)
     ]
 
 
@@ -204,23 +212,26 @@ def open_grant(record: Record, device: Ed25519Key) -> list[EpochKey]:
         epoch = EpochKey(secret)
         if len(secret) != KEY_BYTES or epoch.epoch_id != grant.epoch or epoch.tag != grant.tag:
             raise CannotOpen("the grant's box holds the key of another epoch")
-        return [epoch, *_open_earlier(grant, epoch)]
+        return [epoch, *_decrypt_earlier_keys(grant, epoch)]
     return []
 
 
-def _open_earlier(grant: Grant, epoch: EpochKey) -> list[EpochKey]:
+def _decrypt_earlier_keys(grant: Grant, epoch: EpochKey) -> list[EpochKey]:
     if not grant.earlier:
         return []
     nonce, box = grant.earlier[:NONCE_BYTES], grant.earlier[NONCE_BYTES:]
     try:
-        kept = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
-            box, grant.tag, nonce, _keyed(epoch.secret, nonce, KEY_BYTES, _EARLIER_PERSON)
+        earlier_secrets = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
+            box, grant.tag, nonce, _keyed_hash(epoch.secret, nonce, KEY_BYTES, _EARLIER_KEYS_DOMAIN)
         )
     except (nacl.exceptions.CryptoError, ValueError, TypeError) as error:
         raise CannotOpen("the earlier keys do not open") from error
-    if len(kept) % KEY_BYTES:
+    if len(earlier_secrets) % KEY_BYTES:
         raise CannotOpen("the earlier keys have a wrong length")
-    return [EpochKey(bytes(kept[at : at + KEY_BYTES])) for at in range(0, len(kept), KEY_BYTES)]
+    return [
+        EpochKey(bytes(earlier_secrets[offset : offset + KEY_BYTES]))
+        for offset in range(0, len(earlier_secrets), KEY_BYTES)
+    ]
 
 
 def membership_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
@@ -229,7 +240,7 @@ def membership_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
     `transcript` is the handshake's hash, `role` b"client" or b"server" of the sender, so that a proof
     cannot be sent back or used elsewhere. It names no circle: only members recognise it.
     """
-    return _keyed(epoch.secret, transcript + role, PROOF_BYTES, _MEMBER_PERSON)
+    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _MEMBER_PROOF_DOMAIN)
 
 
 def open_circle_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
@@ -237,12 +248,12 @@ def open_circle_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
 
     Programs before named circles do not show it.
     """
-    return _keyed(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_PERSON)
+    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_PROOF_DOMAIN)
 
 
 def bare_key_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
     """Show an own device that a named circle's key is held without the change or roster that names it."""
-    return _keyed(epoch.secret, transcript + role, PROOF_BYTES, _BARE_PERSON)
+    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _BARE_PROOF_DOMAIN)
 
 
 def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:
@@ -261,18 +272,18 @@ def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:
     return bytes(public + nacl.bindings.crypto_box(message, nonce, recipient, secret))
 
 
-def _padding(seed: bytes) -> bytes:
+def _dummy_box(seed: bytes) -> bytes:
     # It must look like a box to those whom it is not for: a real public key first.
     public, secret = nacl.bindings.crypto_box_seed_keypair(seed)
     return bytes(public) + blake2b(bytes(secret), digest_size=BOX_BYTES - KEY_BYTES).digest()
 
 
-def _associated(author: AuthorId, time: int, tag: bytes) -> bytes:
+def _associated_data(author: AuthorId, time: int, tag: bytes) -> bytes:
     return author + time.to_bytes(8, "big") + tag
 
 
-def _keyed(key: bytes, message: bytes, size: int, person: bytes) -> bytes:
-    return blake2b(message, digest_size=size, key=key, person=person).digest()
+def _keyed_hash(key: bytes, message: bytes, size: int, domain: bytes) -> bytes:
+    return blake2b(message, digest_size=size, key=key, person=domain).digest()
 
 
 add_aliases(globals())

@@ -49,10 +49,10 @@ from pkn_protocol.records.signing import (
 SIGNATURE_DOMAIN = b"pkn record v1\n"
 _COUNTERSIGNATURE_DOMAIN = b"pkn device v1\n"
 _TIME_BYTES = 8
-_SIGNATURE_FIELD = b"\x63sig\x58\x40"
+_SIGNATURE_PREFIX = b"\x63sig\x58\x40"
 """The name of the field and the head of its 64 bytes (RFC 8949, section 3)."""
-_NO_SIGNATURE = bytes(SIGNATURE_BYTES)
-_LARGEST_SMALL_MAP = 0xB7
+_ZERO_SIGNATURE = bytes(SIGNATURE_BYTES)
+_MAX_ONE_BYTE_MAP_HEAD = 0xB7
 """The head of a map of 23 fields: up to here it is one byte, which counts them."""
 
 
@@ -64,7 +64,7 @@ def decode_record(block: bytes) -> Record:
         TooNew: a later format version.
         BadField: a field is missing, wrong, or in contradiction to another.
     """
-    return _record_of(decode(block, most_bytes=limits.RECORD_BYTES), block)
+    return _build_record(decode(block, most_bytes=limits.RECORD_BYTES), block)
 
 
 def glance_at(block: bytes) -> tuple[AuthorId, str, int]:
@@ -73,7 +73,7 @@ def glance_at(block: bytes) -> tuple[AuthorId, str, int]:
     return fields["author"], fields["kind"], fields.get("dated", fields["time"])
 
 
-def _record_of(value: Value, block: bytes) -> Record:
+def _build_record(value: Value, block: bytes) -> Record:
     fields = Fields(value)
     version = fields.integer("v", 1, 2**31)
     if version > VERSION:
@@ -96,7 +96,7 @@ def _record_of(value: Value, block: bytes) -> Record:
         understood=not fields.rest or not any(name.startswith("!") for name in fields.rest),
         extra=fields.rest,
     )
-    _check_rules(record)
+    _check_field_consistency(record)
     return record
 
 
@@ -112,11 +112,11 @@ def verify_record(record: Record) -> None:
 
 def signatures_of(record: Record) -> list[Signed]:
     """What has to be verified of a record: its signature, then the countersignature of a device."""
-    found = [Signed(record.by, SIGNATURE_DOMAIN + _unsigned(record), record.signature)]
+    signatures = [Signed(record.by, SIGNATURE_DOMAIN + _unsigned_block(record), record.signature)]
     if isinstance(record.body, Device):
-        message = _countersigned(record.author, record.body.device, record.time)
-        found.append(Signed(record.body.device, message, record.body.countersignature))
-    return found
+        message = _countersigned_message(record.author, record.body.device, record.time)
+        signatures.append(Signed(record.body.device, message, record.body.countersignature))
+    return signatures
 
 
 def check_signatures(record: Record, valid: Sequence[bool]) -> None:
@@ -184,37 +184,37 @@ def sign_record(
     if replaces:
         fields["replaces"] = [CidLink(cid) for cid in replaces]
     # Encoded once, with zeros where the signature goes.
-    fields["sig"] = _NO_SIGNATURE
+    fields["sig"] = _ZERO_SIGNATURE
     block = encode(fields)
-    at = _signature_at(block, _NO_SIGNATURE)
-    if at is None:
+    offset = _find_signature(block, _ZERO_SIGNATURE)
+    if offset is None:
         del fields["sig"]
         fields["sig"] = key.sign(SIGNATURE_DOMAIN + encode_checked(fields))
         block = encode_checked(fields)
     else:
-        fields["sig"] = signature = key.sign(SIGNATURE_DOMAIN + _without_signature(block, at))
-        begin = at + len(_SIGNATURE_FIELD)
-        block = block[:begin] + signature + block[begin + SIGNATURE_BYTES :]
+        fields["sig"] = signature = key.sign(SIGNATURE_DOMAIN + _without_signature(block, offset))
+        start = offset + len(_SIGNATURE_PREFIX)
+        block = block[:start] + signature + block[start + SIGNATURE_BYTES :]
     if len(block) > limits.RECORD_BYTES:
         raise BadEncoding(f"{len(block)} bytes; at most {limits.RECORD_BYTES} are allowed")
-    return _record_of(fields, block)
+    return _build_record(fields, block)
 
 
 def countersign_device(author: AuthorId, device_key: SigningKey, time: int) -> bytes:
     """The device's half of its `device` record."""
-    return device_key.sign(_countersigned(author, DeviceId(device_key.public), time))
+    return device_key.sign(_countersigned_message(author, DeviceId(device_key.public), time))
 
 
-def _countersigned(author: AuthorId, device: DeviceId, time: int) -> bytes:
+def _countersigned_message(author: AuthorId, device: DeviceId, time: int) -> bytes:
     return _COUNTERSIGNATURE_DOMAIN + author + device + time.to_bytes(_TIME_BYTES, "big")
 
 
-def _unsigned(record: Record) -> bytes:
+def _unsigned_block(record: Record) -> bytes:
     """The canonical encoding of a record without its signature."""
     block = record.block
-    at = _signature_at(block, record.signature)
-    if at is not None:
-        return _without_signature(block, at)
+    offset = _find_signature(block, record.signature)
+    if offset is not None:
+        return _without_signature(block, offset)
     value = decode(block, most_bytes=limits.RECORD_BYTES)
     if not isinstance(value, dict) or "sig" not in value:
         raise BadField("sig: is missing")
@@ -222,24 +222,26 @@ def _unsigned(record: Record) -> bytes:
     return encode_checked(value)
 
 
-def _signature_at(block: bytes, signature: bytes) -> int | None:
+def _find_signature(block: bytes, signature: bytes) -> int | None:
     """Where the field of the signature stands; None where only decoding can tell.
 
     The order of the other fields is the same without this one. So where these bytes occur once, cutting them
     out is much quicker than to encode again.
     """
-    if block[0] > _LARGEST_SMALL_MAP:
+    if block[0] > _MAX_ONE_BYTE_MAP_HEAD:
         return None
-    field = _SIGNATURE_FIELD + signature
-    at = block.find(field)
-    return at if at > 0 and block.find(field, at + 1) < 0 else None
+    field = _SIGNATURE_PREFIX + signature
+    offset = block.find(field)
+    return offset if offset > 0 and block.find(field, offset + 1) < 0 else None
 
 
-def _without_signature(block: bytes, at: int) -> bytes:
-    return bytes((block[0] - 1,)) + block[1:at] + block[at + len(_SIGNATURE_FIELD) + SIGNATURE_BYTES :]
+def _without_signature(block: bytes, offset: int) -> bytes:
+    return (
+        bytes((block[0] - 1,)) + block[1:offset] + block[offset + len(_SIGNATURE_PREFIX) + SIGNATURE_BYTES :]
+    )
 
 
-def _check_rules(record: Record) -> None:
+def _check_field_consistency(record: Record) -> None:
     body = record.body
     if record.kind in ABOUT_KINDS and record.item is None:
         raise BadField(f"item: a {record.kind} names the item that it is about")

@@ -21,7 +21,7 @@ HOLDERS = 3
 
 def copies_fields(versions: Iterable[Cid], *, held: bool) -> list[dict[str, Value]]:
     """Make the fields of the records that say that these files are here, or no longer."""
-    return [{"ids": one, "held": held} for one in packed_ids(versions)]
+    return [{"ids": id_list, "held": held} for id_list in packed_ids(versions)]
 
 
 def read_copies(record: Record) -> dict[Cid, bool]:
@@ -39,8 +39,8 @@ def holder_hash(member: AuthorId, payload: Cid) -> bytes:
 
 def rank_among(people: Iterable[AuthorId], me: AuthorId, payload: Cid) -> int:
     """Count the people who come before one in the order for a file (rendezvous hashing)."""
-    own = holder_hash(me, payload)
-    return sum(holder_hash(one, payload) < own for one in people)
+    own_hash = holder_hash(me, payload)
+    return sum(holder_hash(person, payload) < own_hash for person in people)
 
 
 def turns_to_wait(me: AuthorId, payload: Cid, members: Set[AuthorId], holders: Set[AuthorId]) -> int | None:

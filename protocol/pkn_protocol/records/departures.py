@@ -38,11 +38,11 @@ def departure_fields(
     person: AuthorId, ids: Iterable[Cid], *, floor: int | None = None, was_admin: bool = False
 ) -> list[dict[str, Value]]:
     """Make the fields of each record of a departure."""
-    lists = packed_ids(ids) or [b""]
+    id_lists = packed_ids(ids) or [b""]
     optional: dict[str, Value] = {} if floor is None else {"floor": floor}
     if was_admin:
         optional["admin"] = True
-    return [{"person": person, "ids": one, "parts": len(lists), **optional} for one in lists]
+    return [{"person": person, "ids": id_list, "parts": len(id_lists), **optional} for id_list in id_lists]
 
 
 def departure_part(record: Record) -> DeparturePart | None:
@@ -63,7 +63,7 @@ def departure_part(record: Record) -> DeparturePart | None:
 
 def listed_from(parts: Collection[DeparturePart]) -> int | None:
     """Return the time from which on a person's records must be listed; None without a complete departure."""
-    held = Counter((one.record.by, one.record.time, one.parts) for one in parts)
-    if all(count < expected for (_, _, expected), count in held.items()):
+    part_counts = Counter((part.record.by, part.record.time, part.parts) for part in parts)
+    if all(count < expected for (_, _, expected), count in part_counts.items()):
         return None
-    return max((one.floor + 1 for one in parts if one.floor is not None), default=0)
+    return max((part.floor + 1 for part in parts if part.floor is not None), default=0)

@@ -40,19 +40,21 @@ def removal_records(
     """Sign the retractions that remove a device. The first lists nothing, so that it is small enough to go
     along with grants."""
     digests = sorted({cid_digest(cid) for cid in remaining})
-    lists = [b"".join(digests[at : at + ids_per_part]) for at in range(0, len(digests), ids_per_part)]
+    id_lists = [
+        b"".join(digests[offset : offset + ids_per_part]) for offset in range(0, len(digests), ids_per_part)
+    ]
 
-    def signed(payload: Payload | None, extra: dict[str, Value]) -> Record:
+    def sign_part(payload: Payload | None, extra: dict[str, Value]) -> Record:
         return sign_record(
             author=AuthorId(author_key.public),
             key=author_key,
             time=time,
             kind="retraction",
             body=DeviceRetraction(device, payload),
-            extra={**extra, "parts": 1 + len(lists)},
+            extra={**extra, "parts": 1 + len(id_lists)},
         )
 
-    return [signed(None, {}), *(signed(_payload(data), {"data": data}) for data in lists)]
+    return [sign_part(None, {}), *(sign_part(_id_list_payload(data), {"data": data}) for data in id_lists)]
 
 
 def removal_part(record: Record) -> RemovalPart | None:
@@ -62,11 +64,15 @@ def removal_part(record: Record) -> RemovalPart | None:
         return None
     if record.body.remaining is None:
         return RemovalPart(parts, ())
-    if not isinstance(data, bytes) or len(data) % _DIGEST_BYTES or record.body.remaining != _payload(data):
+    if (
+        not isinstance(data, bytes)
+        or len(data) % _DIGEST_BYTES
+        or record.body.remaining != _id_list_payload(data)
+    ):
         return None
-    digests = (data[at : at + _DIGEST_BYTES] for at in range(0, len(data), _DIGEST_BYTES))
+    digests = (data[offset : offset + _DIGEST_BYTES] for offset in range(0, len(data), _DIGEST_BYTES))
     return RemovalPart(parts, tuple(map(record_cid, digests)))
 
 
-def _payload(data: bytes) -> Payload:
+def _id_list_payload(data: bytes) -> Payload:
     return Payload(LIST_TYPE, len(data), raw_cid(data))

@@ -52,21 +52,21 @@ def read_drop(record: Record) -> Drop:
 
 
 def drop_fields(
-    named: Sequence[Record], about: Cid, owner: AuthorId | None
+    dropped: Sequence[Record], survivor: Cid, owner: AuthorId | None
 ) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
     """Make `replaces` and the other fields of each record that drops some versions or remarks."""
-    ids = [one.id for one in named]
-    replaced: Iterable[Cid] = (cid for one in named if one.is_item for cid in one.replaces)
+    ids = [record.id for record in dropped]
+    replaced: Iterable[Cid] = (cid for record in dropped if record.is_item for cid in record.replaces)
     over = sorted(set(replaced).difference(ids))
-    shared: dict[str, Value] = {"about": CidLink(about)}
+    common_fields: dict[str, Value] = {"about": CidLink(survivor)}
     if owner is not None:
-        shared["owner"] = owner
+        common_fields["owner"] = owner
     return [
-        (some, shared | ({"over": [CidLink(cid) for cid in others]} if others else {}))
-        for some, others in zip_longest(in_drops(ids), in_drops(over), fillvalue=())
+        (id_chunk, common_fields | ({"over": [CidLink(cid) for cid in over_chunk]} if over_chunk else {}))
+        for id_chunk, over_chunk in zip_longest(in_drops(ids), in_drops(over), fillvalue=())
     ]
 
 
 def in_drops(versions: Sequence[Cid]) -> list[tuple[Cid, ...]]:
     """Divide versions into the `replaces` of as few records as possible."""
-    return [tuple(versions[at : at + REPLACES]) for at in range(0, len(versions), REPLACES)]
+    return [tuple(versions[start : start + REPLACES]) for start in range(0, len(versions), REPLACES)]

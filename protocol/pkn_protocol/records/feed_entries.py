@@ -6,13 +6,13 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 
-ENTRY = "entry"
-_ADDRESS_BYTES = 3 * 1024
+ENTRY_FIELD = "entry"
+_MAX_ADDRESS_BYTES = 3 * 1024
 """Room for all addresses in the field, beside a bookmark's other fields."""
 
 
 @value_class
-class EntryMark:
+class FeedEntryInfo:
     """`feed` is the feed's first address. An enclosure has an address, a media type and a size."""
 
     feed: str
@@ -21,23 +21,23 @@ class EntryMark:
     digest: bytes
     enclosures: tuple[tuple[str, str, int], ...] = ()
 
-    def packed(self) -> list[Value]:
+    def to_field(self) -> list[Value]:
         fields: list[Value] = [self.feed, self.guid, self.address or b"", self.digest]
-        if (room := _ADDRESS_BYTES - len(self.feed.encode())) < 0:
+        if (bytes_left := _MAX_ADDRESS_BYTES - len(self.feed.encode())) < 0:
             return []
         for url, media_type, size in self.enclosures:
-            if (room := room - len(f"{url}{media_type}".encode())) >= 0:
+            if (bytes_left := bytes_left - len(f"{url}{media_type}".encode())) >= 0:
                 fields.append([url, media_type, size])
         return fields
 
 
-def entry_mark(record: Record) -> EntryMark | None:
-    match record.extra.get(ENTRY) if record.audience == "private" else None:
+def read_feed_entry(record: Record) -> FeedEntryInfo | None:
+    match record.extra.get(ENTRY_FIELD) if record.audience == "private" else None:
         case [str(feed), bytes(guid), bytes(address), bytes(digest), *rest]:
             enclosures = []
             for enclosure in rest:
                 match enclosure:
                     case [str(url), str(media_type), int(size)] if 0 <= size < 2**63:
                         enclosures.append((url, media_type, size))
-            return EntryMark(feed, guid, address or None, digest, tuple(enclosures))
+            return FeedEntryInfo(feed, guid, address or None, digest, tuple(enclosures))
     return None

@@ -62,12 +62,12 @@ class Fields:
             return None
         value = self.rest[name]
         try:
-            found = read(self, name, most)
+            parsed = read(self, name, most)
         except BadField:
-            found = None
-        if not found:
+            parsed = None
+        if not parsed:
             self.rest[name] = value
-        return found
+        return parsed
 
     def optional_text(self, name: str, most: int, *, least: int = 1) -> str | None:
         value = self.rest.pop(name, None)
@@ -107,27 +107,31 @@ class Fields:
         """Distinct links; an absent field is none, an empty list has another encoding and is refused."""
         if name not in self.rest:
             return ()
-        return tuple(checked_record(part, name) for part in self._distinct(name, most))
+        return tuple(checked_record(value, name) for value in self._take_distinct_list(name, most))
 
     def authors(self, name: str, most: int) -> tuple[AuthorId, ...]:
-        return tuple(AuthorId(checked_bytes(part, name, 32, 32)) for part in self._distinct(name, most))
+        return tuple(
+            AuthorId(checked_bytes(value, name, 32, 32)) for value in self._take_distinct_list(name, most)
+        )
 
     def texts(self, name: str, most: int, most_bytes: int) -> tuple[str, ...]:
         if name not in self.rest:
             return ()
-        return tuple(checked_text(part, name, most_bytes, 1) for part in self._distinct(name, most))
+        return tuple(
+            checked_text(value, name, most_bytes, 1) for value in self._take_distinct_list(name, most)
+        )
 
-    def _distinct(self, name: str, most: int) -> list[Value]:
+    def _take_distinct_list(self, name: str, max_count: int) -> list[Value]:
         value = self.rest.pop(name, None)
         if value is None:
             return []
-        parts = checked_list(value, name, 1, most)
-        if len(set(map(_hashable, parts))) != len(parts):
+        values = checked_list(value, name, 1, max_count)
+        if len(set(map(_require_hashable, values))) != len(values):
             raise BadField(f"{name}: the same value twice")
-        return parts
+        return values
 
 
-def _hashable(value: Value) -> object:
+def _require_hashable(value: Value) -> object:
     if isinstance(value, str | bytes | CidLink):
         return value
     raise BadField("a list of texts or links is expected")

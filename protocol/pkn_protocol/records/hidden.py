@@ -18,13 +18,13 @@ PART_BYTES = 14 * 1024
 """Leaves room for the other fields in a record that is to be sealed."""
 Insertion = tuple[int, bytes]
 """An offset in the shared content, and the bytes that its author has there."""
-_HEAD = struct.Struct(">QI")
+_INSERTION_HEADER = struct.Struct(">QI")
 
 
 def hidden_fields(about: Cid, insertions: Sequence[Insertion]) -> list[dict[str, Value]]:
     """Make the fields of the records that hold the comments of one version."""
-    data = b"".join(_HEAD.pack(at, len(text)) + text for at, text in insertions)
-    parts = [data[at : at + PART_BYTES] for at in range(0, len(data), PART_BYTES)]
+    data = b"".join(_INSERTION_HEADER.pack(offset, len(text)) + text for offset, text in insertions)
+    parts = [data[offset : offset + PART_BYTES] for offset in range(0, len(data), PART_BYTES)]
     return [
         {"about": CidLink(about), "part": number, "parts": len(parts), "data": part}
         for number, part in enumerate(parts)
@@ -33,29 +33,33 @@ def hidden_fields(about: Cid, insertions: Sequence[Insertion]) -> list[dict[str,
 
 def read_insertions(records: Iterable[Record]) -> list[Insertion]:
     """Join the records of one version; empty while a part is missing or wrong."""
-    fields = {part: one.extra for one in records if isinstance(part := one.extra.get("part"), int)}
+    fields_by_part = {
+        part: record.extra for record in records if isinstance(part := record.extra.get("part"), int)
+    }
     data = bytearray()
-    for number in range(len(fields)):
-        one = fields.get(number, {})
-        if one.get("parts") != len(fields) or not isinstance(piece := one.get("data"), bytes):
+    for number in range(len(fields_by_part)):
+        part_fields = fields_by_part.get(number, {})
+        if part_fields.get("parts") != len(fields_by_part) or not isinstance(
+            piece := part_fields.get("data"), bytes
+        ):
             return []
         data += piece
-    found, at = [], 0
-    while at + _HEAD.size <= len(data):
-        offset, length = _HEAD.unpack_from(data, at)
-        at += _HEAD.size + length
-        found.append((offset, bytes(data[at - length : at])))
-    return found if at == len(data) else []
+    insertions, position = [], 0
+    while position + _INSERTION_HEADER.size <= len(data):
+        offset, length = _INSERTION_HEADER.unpack_from(data, position)
+        position += _INSERTION_HEADER.size + length
+        insertions.append((offset, bytes(data[position - length : position])))
+    return insertions if position == len(data) else []
 
 
 def inserted(shared: bytes, insertions: Iterable[Insertion]) -> bytes:
     """Put comments back into a content, or into its beginning."""
-    parts, done = [], 0
-    for at, text in insertions:
-        if done <= at <= len(shared):
-            parts += [shared[done:at], text]
-            done = at
-    return b"".join([*parts, shared[done:]])
+    parts, copied_to = [], 0
+    for offset, text in insertions:
+        if copied_to <= offset <= len(shared):
+            parts += [shared[copied_to:offset], text]
+            copied_to = offset
+    return b"".join([*parts, shared[copied_to:]])
 
 
 def about_of(record: Record) -> Cid | None:

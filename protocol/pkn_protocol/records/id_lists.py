@@ -15,7 +15,9 @@ _DIGEST_BYTES = 32
 def packed_ids(ids: Iterable[Cid]) -> list[bytes]:
     """Divide ids into as few lists as possible."""
     digests = sorted({cid_digest(cid) for cid in ids})
-    return [b"".join(digests[at : at + IDS_PER_LIST]) for at in range(0, len(digests), IDS_PER_LIST)]
+    return [
+        b"".join(digests[offset : offset + IDS_PER_LIST]) for offset in range(0, len(digests), IDS_PER_LIST)
+    ]
 
 
 def read_ids(fields: Fields) -> tuple[Cid, ...]:
@@ -23,4 +25,6 @@ def read_ids(fields: Fields) -> tuple[Cid, ...]:
     data = fields.bytes("ids", 0, IDS_PER_LIST * _DIGEST_BYTES)
     if len(data) % _DIGEST_BYTES:
         raise BadField("ids: a digest is cut off")
-    return tuple(record_cid(data[at : at + _DIGEST_BYTES]) for at in range(0, len(data), _DIGEST_BYTES))
+    return tuple(
+        record_cid(data[offset : offset + _DIGEST_BYTES]) for offset in range(0, len(data), _DIGEST_BYTES)
+    )

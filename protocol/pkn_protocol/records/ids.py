@@ -30,13 +30,13 @@ _DAG_CBOR_PREFIX = b"\x01\x71\x12\x20"
 _RAW_PREFIX = b"\x01\x55\x12\x20"
 _CID_TEXT_CHARS = 59
 _BASE32 = "abcdefghijklmnopqrstuvwxyz234567"
-_DIGITS = str.maketrans(_BASE32, "0123456789abcdefghijklmnopqrstuv")
+_BASE32_TO_INT_DIGITS = str.maketrans(_BASE32, "0123456789abcdefghijklmnopqrstuv")
 _PADDING_BITS = 2
 """58 characters of 5 bits hold 36 bytes and these, which are zero (RFC 4648, section 3.5)."""
 _DID_PREFIX = "did:key:z"
 _ED25519_MULTICODEC = b"\xed\x01"
 # 34 bytes never need more than 48 characters of base58; a longer text is no key and is not even decoded.
-_DID_MOST_CHARS = len(_DID_PREFIX) + 48
+_MAX_DID_CHARS = len(_DID_PREFIX) + 48
 
 
 class BadId(ValueError):
@@ -74,8 +74,8 @@ def short_id(cid: Cid) -> ShortId:
 
 def short_id_range(short: ShortId) -> tuple[bytes, bytes]:
     """The least bytes that a record's id with this short id may be, and the greatest."""
-    rest = 32 - SHORT_BYTES
-    return _DAG_CBOR_PREFIX + short + bytes(rest), _DAG_CBOR_PREFIX + short + b"\xff" * rest
+    suffix_bytes = 32 - SHORT_BYTES
+    return _DAG_CBOR_PREFIX + short + bytes(suffix_bytes), _DAG_CBOR_PREFIX + short + b"\xff" * suffix_bytes
 
 
 def cid_digest(cid: Cid) -> bytes:
@@ -106,7 +106,7 @@ def parse_cid(text: str) -> Cid:
     letters = text[1:]
     if letters.strip(_BASE32):
         raise BadId("a CID is written in base32, letters a to z and digits 2 to 7")
-    number, padding = divmod(int(letters.translate(_DIGITS), 32), 1 << _PADDING_BITS)
+    number, padding = divmod(int(letters.translate(_BASE32_TO_INT_DIGITS), 32), 1 << _PADDING_BITS)
     value = number.to_bytes(CID_BYTES, "big")
     if padding or not (is_record_cid(value) or is_raw_cid(value)):
         raise BadId("not a CIDv1 of a dag-cbor or raw block with sha2-256")
@@ -125,7 +125,7 @@ def parse_did_key(text: str) -> AuthorId:
     Raises:
         BadId: another DID method, another kind of key, or not base58btc.
     """
-    if not text.startswith(_DID_PREFIX) or len(text) > _DID_MOST_CHARS:
+    if not text.startswith(_DID_PREFIX) or len(text) > _MAX_DID_CHARS:
         raise BadId("a person's id begins with did:key:z6Mk")
     try:
         value = base58.b58decode(text[len(_DID_PREFIX) :])

@@ -24,23 +24,27 @@ def inherited(
 
     Of concurrent values the one that was set last wins. `parents` is an ancestry that has further versions.
     """
-    stated = {
-        one.id: (one.time, value)
-        for one in versions
-        if isinstance(one.body, Item) and by in (None, one.author) and (value := field(one.body))
+    explicit_values = {
+        version.id: (version.time, value)
+        for version in versions
+        if isinstance(version.body, Item) and by in (None, version.author) and (value := field(version.body))
     }
-    parents = parents or {one.id: one.replaces for one in versions}
+    parents = parents or {version.id: version.replaces for version in versions}
     settings: dict[Cid, tuple[int, Cid, T]] = {}
 
-    def latest(ids: Iterable[Cid]) -> tuple[int, Cid, T] | None:
-        return max((settings[cid] for cid in ids if cid in settings), key=lambda one: one[:2], default=None)
+    def latest_setting(ids: Iterable[Cid]) -> tuple[int, Cid, T] | None:
+        return max(
+            (settings[cid] for cid in ids if cid in settings), key=lambda setting: setting[:2], default=None
+        )
 
-    for cid in TopologicalSorter(parents).static_order() if stated else ():
-        before = latest(parents.get(cid, ()))
-        if cid in stated and (before is None or before[2] != stated[cid][1]):
-            time, value = stated[cid]
-            settings[cid] = (time if before is None else max(time, before[0] + 1), cid, value)
-        elif before is not None:
-            settings[cid] = before
-    found = latest(heads)
-    return None if found is None else found[2]
+    for cid in TopologicalSorter(parents).static_order() if explicit_values else ():
+        parent_setting = latest_setting(parents.get(cid, ()))
+        if cid in explicit_values and (
+            parent_setting is None or parent_setting[2] != explicit_values[cid][1]
+        ):
+            time, value = explicit_values[cid]
+            settings[cid] = (time if parent_setting is None else max(time, parent_setting[0] + 1), cid, value)
+        elif parent_setting is not None:
+            settings[cid] = parent_setting
+    head_setting = latest_setting(heads)
+    return None if head_setting is None else head_setting[2]

@@ -24,10 +24,10 @@ URL_BYTES = 2048
 SKETCH_BYTES = 6 * 1024
 """1,024 stems of 24 bits take less than 4 KiB; the rest is room for later analysers."""
 PATH_BYTES = 1024
-RANK_BYTES = 64
+MAX_RANK_BYTES = 64
 EARLIER_ITEMS = 16
-FORMER_NAMES = 8
-TRASHED_HEADS = 64
+MAX_FORMER_NAMES = 8
+MAX_TRASHED_HEADS = 64
 MENTIONS = 32
 LINKS = 64
 REPLACES = 16
@@ -36,10 +36,10 @@ VECTOR_BYTES = 1024
 MODEL_BYTES = 64
 TEXT_BYTES = 8 * 1024
 """A comment, or the note of a share; longer thoughts are items."""
-REFERRAL_NAME_BYTES = 64
+MAX_REFERRAL_NAME_BYTES = 64
 """A name beside a passed-on question or answer. It fits on a button."""
-QUOTE_BYTES = 1024
-QUOTE_CONTEXT_BYTES = 64
+MAX_QUOTE_BYTES = 1024
+MAX_QUOTE_CONTEXT_BYTES = 64
 """On each side of a quoted passage: some ten words."""
 DESCRIPTION_BYTES = 2048
 KIND_BYTES = 32
@@ -54,7 +54,7 @@ EARLIER_KEYS = 64
 """Earlier epoch keys in one grant; older ones are found through the grants of those epochs."""
 TIME_MOST = 2**48
 """Milliseconds: some 8,900 years."""
-WRITERS = 32
+MAX_CO_WRITERS = 32
 """Co-writers that one version names."""
-DRAFT_SIZES = range(8, 8 + 12 * 64 + 1, 12)
+DRAFT_FIELD_SIZES = range(8, 8 + 12 * 64 + 1, 12)
 """Bytes of the field `draft`: a key, and the last batches of up to 64 tabs."""

@@ -17,7 +17,7 @@ from pkn_protocol.values import value_class
 
 MAX_MEMBERS = 50
 """People beside the owner: their keys fit into each grant, and the marks of as many who left."""
-_TIME_BYTES, _MARK_BYTES = 6, 8
+_TIME_BYTES, _PERSON_HASH_BYTES = 6, 8
 
 
 @value_class
@@ -29,38 +29,43 @@ class Membership:
 
     def changed(self, before: Collection[AuthorId], after: Collection[AuthorId], time: int) -> Membership:
         """Note that the owner changes the members at a time."""
-        joined = {one: at for one, at in self.joined.items() if one in after}
-        joined |= {one: time for one in after if one not in before}
-        left = {**self.left, **{mark(one): time for one in before if one not in after}}
-        return Membership(joined, _latest(left, without=after))
+        joined = {person: joined_at for person, joined_at in self.joined.items() if person in after}
+        joined |= {person: time for person in after if person not in before}
+        left = {**self.left, **{mark(person): time for person in before if person not in after}}
+        return Membership(joined, _latest_departures(left, current_members=after))
 
     def fields(self, members: Sequence[AuthorId]) -> dict[str, Value]:
         """Write the fields of a roster that lists these members."""
         if not self.joined and not self.left:
             return {}
         return {
-            "joined": b"".join(self.joined.get(one, 0).to_bytes(_TIME_BYTES) for one in members),
-            "left": b"".join(one + time.to_bytes(_TIME_BYTES) for one, time in sorted(self.left.items())),
+            "joined": b"".join(self.joined.get(member, 0).to_bytes(_TIME_BYTES) for member in members),
+            "left": b"".join(
+                person_hash + time.to_bytes(_TIME_BYTES) for person_hash, time in sorted(self.left.items())
+            ),
         }
 
 
 def mark(person: AuthorId) -> bytes:
     """Name a former member so that only those who know the person recognise them."""
-    return blake2b(person, digest_size=_MARK_BYTES, person=b"pkn left member1").digest()
+    return blake2b(person, digest_size=_PERSON_HASH_BYTES, person=b"pkn left member1").digest()
 
 
 def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
     """Read the fields of a roster that lists these members. Raises BadField."""
-    size, step = len(members) * _TIME_BYTES, _MARK_BYTES + _TIME_BYTES
-    joined = fields.optional_bytes("joined", size, size) or bytes(size)
-    left = fields.optional_bytes("left", 0, MAX_MEMBERS * step) or b""
-    if len(left) % step:
+    joined_bytes, entry_bytes = len(members) * _TIME_BYTES, _PERSON_HASH_BYTES + _TIME_BYTES
+    joined = fields.optional_bytes("joined", joined_bytes, joined_bytes) or bytes(joined_bytes)
+    left = fields.optional_bytes("left", 0, MAX_MEMBERS * entry_bytes) or b""
+    if len(left) % entry_bytes:
         raise BadField("left: an entry is cut off")
-    times = (int.from_bytes(joined[at : at + _TIME_BYTES]) for at in range(0, size, _TIME_BYTES))
-    entries = (left[at : at + step] for at in range(0, len(left), step))
+    times = (
+        int.from_bytes(joined[offset : offset + _TIME_BYTES])
+        for offset in range(0, joined_bytes, _TIME_BYTES)
+    )
+    entries = (left[offset : offset + entry_bytes] for offset in range(0, len(left), entry_bytes))
     return Membership(
-        {one: time for one, time in zip(members, times, strict=True) if time},
-        {one[:_MARK_BYTES]: int.from_bytes(one[_MARK_BYTES:]) for one in entries},
+        {member: time for member, time in zip(members, times, strict=True) if time},
+        {entry[:_PERSON_HASH_BYTES]: int.from_bytes(entry[_PERSON_HASH_BYTES:]) for entry in entries},
     )
 
 
@@ -68,25 +73,37 @@ def merged_members(
     rosters: Sequence[tuple[Mapping[AuthorId, int], Membership]],
 ) -> tuple[dict[AuthorId, int], Membership]:
     """Merge the members of rosters, oldest first. Each member has the first epoch that they may read."""
-    listed, last = rosters[-1]
+    last_members, last_membership = rosters[-1]
     # The last roster may have forgotten who left before the oldest departure that it has room for.
-    forgotten = min(last.left.values()) if len(last.left) >= MAX_MEMBERS else 0
-    added = {one: (last.joined.get(one, 0), first) for one, first in listed.items()}
+    forgotten_until = min(last_membership.left.values()) if len(last_membership.left) >= MAX_MEMBERS else 0
+    admissions = {
+        person: (last_membership.joined.get(person, 0), first_epoch)
+        for person, first_epoch in last_members.items()
+    }
     # Each roster repeats the departures before it. Of one person's, the latest comes last.
-    left = dict(sorted(set[tuple[bytes, int]]().union(*(one.left.items() for _, one in rosters))))
+    left = dict(
+        sorted(set[tuple[bytes, int]]().union(*(membership.left.items() for _, membership in rosters)))
+    )
     for members, membership in rosters:
-        for one, first in members.items():
-            if (time := membership.joined.get(one, 0)) > added.get(one, (forgotten,))[0]:
-                added[one] = (time, first)
-    staying = [one for one, (time, _) in added.items() if time > left.get(mark(one), -1)]
-    staying = sorted(staying, key=lambda one: (added[one][0], one))[:MAX_MEMBERS]
-    joined = {one: added[one][0] for one in staying if added[one][0]}
-    return {one: added[one][1] for one in staying}, Membership(joined, _latest(left, without=staying))
+        for person, first_epoch in members.items():
+            if (time := membership.joined.get(person, 0)) > admissions.get(person, (forgotten_until,))[0]:
+                admissions[person] = (time, first_epoch)
+    remaining = [person for person, (time, _) in admissions.items() if time > left.get(mark(person), -1)]
+    remaining = sorted(remaining, key=lambda person: (admissions[person][0], person))[:MAX_MEMBERS]
+    joined = {person: admissions[person][0] for person in remaining if admissions[person][0]}
+    return {person: admissions[person][1] for person in remaining}, Membership(
+        joined, _latest_departures(left, current_members=remaining)
+    )
 
 
-def _latest(left: Mapping[bytes, int], *, without: Collection[AuthorId]) -> dict[bytes, int]:
-    marks = sorted(left.keys() - set(map(mark, without)), key=lambda one: (left[one], one))
-    return {one: left[one] for one in marks[-MAX_MEMBERS:]}
+def _latest_departures(
+    left: Mapping[bytes, int], *, current_members: Collection[AuthorId]
+) -> dict[bytes, int]:
+    hashes = sorted(
+        left.keys() - set(map(mark, current_members)),
+        key=lambda person_hash: (left[person_hash], person_hash),
+    )
+    return {person_hash: left[person_hash] for person_hash in hashes[-MAX_MEMBERS:]}
 
 
 add_aliases(globals())

@@ -122,7 +122,7 @@ class Item:
 
 
 @value_class
-class Twins:
+class QuoteOccurrence:
     """The places at which a quote's words stood. `likeness` is the most context that another one shared."""
 
     index: int
@@ -137,7 +137,7 @@ class Quote:
     exact: str
     before: str = ""
     after: str = ""
-    twins: Twins | None = None
+    twins: QuoteOccurrence | None = None
 
 
 @value_class

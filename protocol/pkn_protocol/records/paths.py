@@ -14,14 +14,14 @@ MAX_FOLDER_DEPTH = 32
 """Bounds the nesting of trees that a peer can cause."""
 # Controls, line ends, halves of characters, and marks that reverse the text around them.
 UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
-FRONT_RANK = "00000front"
+FRONT_PAGE_RANK = "00000front"
 """The rank that makes an item the front page of its folder, whatever its name."""
-_RANK = re.compile("[0-9a-z]*[1-9a-z]")
+_RANK_PATTERN = re.compile("[0-9a-z]*[1-9a-z]")
 
 
 def is_rank(text: str) -> bool:
     """Tell whether a text is a position in a folder. None ends in 0, so there is room before each."""
-    return len(text) <= limits.RANK_BYTES and _RANK.fullmatch(text) is not None
+    return len(text) <= limits.MAX_RANK_BYTES and _RANK_PATTERN.fullmatch(text) is not None
 
 
 def names_in(path: str) -> list[str]:

@@ -24,7 +24,7 @@ SEALED_CHUNK_BYTES = BLOCK_BYTES - SEAL_BYTES
 """Plaintext in a sealed chunk: with its authentication tag it fills a block."""
 _CHUNK_DOMAIN = b"pkn payload chunk v1"
 _NONCE_BYTES = 24
-_MANIFEST_HEAD = b"\xa2\x61v\x01\x67entries"
+_MANIFEST_PREFIX = b"\xa2\x61v\x01\x67entries"
 """A map of two fields, the shorter name first."""
 
 
@@ -73,20 +73,20 @@ def build_tree(leaves: Sequence[ManifestEntry]) -> tuple[Cid, list[tuple[Cid, by
     manifests: list[tuple[Cid, bytes]] = []
     level = list(leaves)
     while len(level) > 1:
-        above: list[ManifestEntry] = []
+        parents: list[ManifestEntry] = []
         for start in range(0, len(level), FAN_OUT):
-            part = level[start : start + FAN_OUT]
-            block = encode({"entries": [[CidLink(entry.cid), entry.length] for entry in part], "v": 1})
+            children = level[start : start + FAN_OUT]
+            block = encode({"entries": [[CidLink(entry.cid), entry.length] for entry in children], "v": 1})
             cid = dag_cbor_cid(block)
             manifests.append((cid, block))
-            above.append(ManifestEntry(cid, sum(entry.length for entry in part)))
-        level = above
+            parents.append(ManifestEntry(cid, sum(entry.length for entry in children)))
+        level = parents
     return level[0].cid, manifests
 
 
 def is_manifest(block: bytes) -> bool:
     """Whether a DAG-CBOR block looks like a manifest; no record does."""
-    return block.startswith(_MANIFEST_HEAD)
+    return block.startswith(_MANIFEST_PREFIX)
 
 
 def decode_manifest(block: bytes, *, stored: int, level: int) -> tuple[ManifestEntry, ...]:
@@ -109,11 +109,13 @@ def decode_manifest(block: bytes, *, stored: int, level: int) -> tuple[ManifestE
         raise BadManifest(f"not a manifest: {error}") from error
     if fields.rest:
         raise BadManifest("a field that is not known")
-    span = BLOCK_BYTES * FAN_OUT ** (level - 1)
-    expected = [span] * (stored // span) + ([stored % span] if stored % span else [])
+    bytes_per_entry = BLOCK_BYTES * FAN_OUT ** (level - 1)
+    expected = [bytes_per_entry] * (stored // bytes_per_entry) + (
+        [stored % bytes_per_entry] if stored % bytes_per_entry else []
+    )
     if [entry.length for entry in entries] != expected:
         raise BadManifest("its lengths are not those of the tree for this size")
-    if not all(is_raw_cid(e.cid) if level == 1 else is_record_cid(e.cid) for e in entries):
+    if not all(is_raw_cid(entry.cid) if level == 1 else is_record_cid(entry.cid) for entry in entries):
         raise BadManifest("an entry of the wrong kind for its level")
     return tuple(entries)
 
@@ -143,8 +145,8 @@ def open_chunk(key: bytes, number: int, block: bytes) -> bytes:
 
 def cut(data: bytes, *, key: bytes | None) -> list[bytes]:
     """The leaves of a payload that is held in memory, sealed where there is a key."""
-    step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
-    parts = [data[at : at + step] for at in range(0, len(data), step)] or [b""]
+    chunk_bytes = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
+    chunks = [data[offset : offset + chunk_bytes] for offset in range(0, len(data), chunk_bytes)] or [b""]
     if key is None:
-        return parts
-    return [seal_chunk(key, number, part) for number, part in enumerate(parts)]
+        return chunks
+    return [seal_chunk(key, number, chunk) for number, chunk in enumerate(chunks)]

@@ -6,7 +6,7 @@ Earlier programs keep this kind unread, so it has the form of an unknown kind he
 from __future__ import annotations
 
 from pkn_protocol.records import limits
-from pkn_protocol.records.batches import BATCH, batch_of
+from pkn_protocol.records.batches import BATCH_FIELD, batch_of
 from pkn_protocol.records.bodies import read_path, read_rank
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import Fields
@@ -38,14 +38,14 @@ class Placement:
 def read_placement(record: Record) -> Placement:
     """Read a record of this kind. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
-    restores, untitles = record.extra.get("trash") is False, record.extra.get("title") == ""
+    is_restore, clears_title = record.extra.get("trash") is False, record.extra.get("title") == ""
     below = record.extra.get("below")
     return Placement(
-        () if restores else fields.added("trash", Fields.records, limits.TRASHED_HEADS),
+        () if is_restore else fields.added("trash", Fields.records, limits.MAX_TRASHED_HEADS),
         fields.added("path", read_path, limits.PATH_BYTES),
-        fields.added("rank", read_rank, limits.RANK_BYTES),
+        fields.added("rank", read_rank, limits.MAX_RANK_BYTES),
         fields.added("folder", read_path, limits.PATH_BYTES),
-        "" if untitles else fields.added("title", Fields.text, limits.TITLE_BYTES),
+        "" if clears_title else fields.added("title", Fields.text, limits.TITLE_BYTES),
         below if type(below) is int and 0 <= below <= MAX_FOLDER_DEPTH else None,
         batch_of(record),
     )
@@ -61,6 +61,6 @@ def placement_fields(placement: Placement) -> dict[str, Value]:
         "folder": placement.folder,
         "title": placement.title,
         "below": placement.below,
-        BATCH: placement.batch,
+        BATCH_FIELD: placement.batch,
     }
     return {name: value for name, value in fields.items() if value is not None}

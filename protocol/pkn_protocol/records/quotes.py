@@ -7,30 +7,32 @@ from collections.abc import Sequence
 from pkn_protocol.records.model import Comment, Quote, Record
 
 RESOLVED, REOPENED = "resolved", "reopened"
-THREAD_MARKS = {RESOLVED: "Resolved.", REOPENED: "Reopened."}
+THREAD_MARK_TEXTS = {RESOLVED: "Resolved.", REOPENED: "Reopened."}
 """The words that begin a reply with each mark, for programs that do not know it."""
 
 
-def repetition(quote: Quote | None) -> str:
+def quote_prefix(quote: Quote | None) -> str:
     """Return the words that begin the `text` of a comment with a quote."""
     if quote is None:
         return ""
     # A program that knows no quotes would take these signs for the start of a hidden comment.
-    words = quote.exact.replace("\n", " ").replace("%%", "% % ").replace("<!--", "<! --")
-    return f"“{words}”\n\n"
+    passage = quote.exact.replace("\n", " ").replace("%%", "% % ").replace("<!--", "<! --")
+    return f"“{passage}”\n\n"
 
 
-def own_words(comment: Comment, text: str | None = None) -> str:
+def text_without_quote(comment: Comment, text: str | None = None) -> str:
     """Return a comment's text, or another form of it, without the repeated quote."""
-    return (comment.text if text is None else text).removeprefix(repetition(comment.quote))
+    return (comment.text if text is None else text).removeprefix(quote_prefix(comment.quote))
 
 
-def last_marks(marks: Sequence[Record]) -> list[Record]:
+def current_marks(marks: Sequence[Record]) -> list[Record]:
     """Select the marks of one thread that no other follows, newest first."""
-    followed = {cid for one in marks if isinstance(one.body, Comment) for cid in one.body.base}
-    last = (one for one in marks if one.id not in followed)
-    return sorted(last, key=lambda one: (one.time, one.id), reverse=True)
+    superseded = {cid for mark in marks if isinstance(mark.body, Comment) for cid in mark.body.base}
+    current = (mark for mark in marks if mark.id not in superseded)
+    return sorted(current, key=lambda mark: (mark.time, mark.id), reverse=True)
 
 
 def is_resolved(marks: Sequence[Record]) -> bool:
-    return any(isinstance(one.body, Comment) and one.body.mark == RESOLVED for one in last_marks(marks)[:1])
+    return any(
+        isinstance(mark.body, Comment) and mark.body.mark == RESOLVED for mark in current_marks(marks)[:1]
+    )

@@ -34,7 +34,7 @@ MAX_READERS = 16
 TRUSTED, BLOCKED, NEITHER = "trusted", "blocked", "none"
 _LENGTH_BYTES = 4
 # The map with its names, the heads of its lists, and the numbers of a part.
-_ROOM = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
+_MAX_ENTRIES_BYTES = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
 # Each content key is used once.
 _NONCE = bytes(NONCE_BYTES)
 
@@ -82,18 +82,18 @@ def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set
 
     A person with a petname leaves a state only when somebody else gets that name. A block stays in doubt.
     """
-    said = {one.author: one for one in merged_people(states)}
-    names = {one.petname.casefold() for one in said.values() if one.petname}
-    is_whole = all(state.whole for state in states)
+    recorded = {person.author: person for person in merged_people(states)}
+    petnames = {person.petname.casefold() for person in recorded.values() if person.petname}
+    is_complete = all(state.whole for state in states)
 
-    def is_unknown(one: KnownPerson) -> bool:
-        if one.author in said:
-            return one.since > said[one.author].since
-        return one.trust != TRUSTED or (
-            is_whole and bool(one.petname) and str(one.petname).casefold() not in names
+    def is_unknown(person: KnownPerson) -> bool:
+        if person.author in recorded:
+            return person.since > recorded[person.author].since
+        return person.trust != TRUSTED or (
+            is_complete and bool(person.petname) and str(person.petname).casefold() not in petnames
         )
 
-    return {one.author for one in held if is_unknown(one)}
+    return {person.author for person in held if is_unknown(person)}
 
 
 def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
@@ -103,12 +103,12 @@ def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
     state are missing, this counts for trust alone: trust gives access, and a block takes it away.
     """
     latest: dict[AuthorId, KnownPerson] = {}
-    for state in sorted(states, key=lambda one: one.time, reverse=True):
+    for state in sorted(states, key=lambda state: state.time, reverse=True):
         for person in state.people:
-            known = latest.get(person.author)
-            if known is None or known.since < person.since:
+            previous = latest.get(person.author)
+            if previous is None or previous.since < person.since:
                 latest[person.author] = person
-    known_to = [(state, {person.author for person in state.people}) for state in states]
+    people_by_state = [(state, {person.author for person in state.people}) for state in states]
     return [
         person
         for person in latest.values()
@@ -116,7 +116,7 @@ def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
             state.time >= person.since
             and person.author not in people
             and (state.whole or person.trust == TRUSTED)
-            for state, people in known_to
+            for state, people in people_by_state
         )
     ]
 
@@ -147,7 +147,7 @@ def recovery_records(
             body=Unknown(),
             item=series,
             replaces=replaces,
-            extra=_sealed(encode(_value(part)), readers, author, time, seeds),
+            extra=_encrypt_content(encode(_write_state(part)), readers, author, time, seeds),
         )
         for part in divided(state)
     ]
@@ -161,112 +161,114 @@ def open_recovery(record: Record, key: Ed25519Key) -> SelfState | None:
     keys, box = record.extra.get("keys"), record.extra.get("box")
     if not isinstance(keys, bytes) or not isinstance(box, bytes):
         return None
-    for at in range(0, min(len(keys), MAX_READERS * BOX_BYTES), BOX_BYTES):
-        secret = key.open_box(keys[at : at + BOX_BYTES])
+    for offset in range(0, min(len(keys), MAX_READERS * BOX_BYTES), BOX_BYTES):
+        secret = key.open_box(keys[offset : offset + BOX_BYTES])
         if secret is not None:
-            return _opened(secret, box, record)
+            return _decrypt_state(secret, box, record)
     return None
 
 
 def divided(state: SelfState) -> list[SelfState]:
     """The parts of a state, each small enough for one record."""
-    found: list[tuple[list[KnownPerson], list[KnownEpoch]]] = [([], [])]
-    room = _ROOM
+    parts: list[tuple[list[KnownPerson], list[KnownEpoch]]] = [([], [])]
+    bytes_left = _MAX_ENTRIES_BYTES
     # Keys first: without them nothing can be read, whoever is trusted.
     entries: tuple[KnownEpoch | KnownPerson, ...] = (*state.epochs, *state.people)
-    for one in entries:
-        size = len(encode(_entry(one)))
-        if size > room:
-            if len(found) == MAX_PARTS:
+    for entry in entries:
+        size = len(encode(_write_entry(entry)))
+        if size > bytes_left:
+            if len(parts) == MAX_PARTS:
                 break
-            found.append(([], []))
-            room = _ROOM
-        room -= size
-        if isinstance(one, KnownPerson):
-            found[-1][0].append(one)
+            parts.append(([], []))
+            bytes_left = _MAX_ENTRIES_BYTES
+        bytes_left -= size
+        if isinstance(entry, KnownPerson):
+            parts[-1][0].append(entry)
         else:
-            found[-1][1].append(one)
+            parts[-1][1].append(entry)
     return [
-        SelfState(tuple(people), tuple(epochs), number, len(found))
-        for number, (people, epochs) in enumerate(found)
+        SelfState(tuple(people), tuple(epochs), number, len(parts))
+        for number, (people, epochs) in enumerate(parts)
     ]
 
 
-def _sealed(
+def _encrypt_content(
     content: bytes, readers: Sequence[DeviceId], author: AuthorId, time: int, seeds: Iterator[bytes]
 ) -> dict[str, Value]:
     padded = len(content).to_bytes(_LENGTH_BYTES, "big") + content
     padded = padded.ljust(max(MIN_CONTENT_BYTES, 1 << (len(padded) - 1).bit_length()), b"\0")
     secret = next(seeds)
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        padded, _associated(author, time), _NONCE, secret
+        padded, _associated_data(author, time), _NONCE, secret
     )
-    return {"keys": b"".join(seal_box(secret, one, next(seeds)) for one in readers), "box": bytes(box)}
+    return {"keys": b"".join(seal_box(secret, reader, next(seeds)) for reader in readers), "box": bytes(box)}
 
 
-def _opened(secret: bytes, box: bytes, record: Record) -> SelfState | None:
+def _decrypt_state(secret: bytes, box: bytes, record: Record) -> SelfState | None:
     try:
         padded = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
-            box, _associated(record.author, record.time), _NONCE, secret
+            box, _associated_data(record.author, record.time), _NONCE, secret
         )
         length = int.from_bytes(padded[:_LENGTH_BYTES], "big")
         content = bytes(padded[_LENGTH_BYTES : _LENGTH_BYTES + length])
-        return _state(decode(content, most_bytes=MAX_CONTENT_BYTES))
+        return _read_state(decode(content, most_bytes=MAX_CONTENT_BYTES))
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
         return None
 
 
-def _associated(author: AuthorId, time: int) -> bytes:
+def _associated_data(author: AuthorId, time: int) -> bytes:
     return author + time.to_bytes(8, "big")
 
 
-def _entry(one: KnownPerson | KnownEpoch) -> list[Value]:
-    if isinstance(one, KnownPerson):
-        return [one.author, one.trust, one.petname or "", one.since]
-    return [one.secret, one.circle, one.made]
+def _write_entry(entry: KnownPerson | KnownEpoch) -> list[Value]:
+    if isinstance(entry, KnownPerson):
+        return [entry.author, entry.trust, entry.petname or "", entry.since]
+    return [entry.secret, entry.circle, entry.made]
 
 
-def _value(state: SelfState) -> dict[str, Value]:
+def _write_state(state: SelfState) -> dict[str, Value]:
     return {
-        "people": [_entry(one) for one in state.people],
-        "epochs": [_entry(one) for one in state.epochs],
+        "people": [_write_entry(person) for person in state.people],
+        "epochs": [_write_entry(epoch) for epoch in state.epochs],
         "part": state.part,
         "parts": state.parts,
     }
 
 
-def _state(value: Value) -> SelfState:
+def _read_state(value: Value) -> SelfState:
     fields = Fields(value)
-    people = [_named(one, "author", "trust", "petname", "since") for one in _list(fields, "people")]
-    epochs = [_named(one, "secret", "circle", "made") for one in _list(fields, "epochs")]
+    people = [
+        _name_values(entry, "author", "trust", "petname", "since") for entry in _read_list(fields, "people")
+    ]
+    epochs = [_name_values(entry, "secret", "circle", "made") for entry in _read_list(fields, "epochs")]
     return SelfState(
         tuple(
             KnownPerson(
-                AuthorId(one.bytes("author", KEY_BYTES)),
-                one.text("trust", limits.KIND_BYTES),
-                one.text("petname", limits.NAME_BYTES, least=0) or None,
-                one.integer("since", 0, limits.TIME_MOST),
+                AuthorId(person.bytes("author", KEY_BYTES)),
+                person.text("trust", limits.KIND_BYTES),
+                person.text("petname", limits.NAME_BYTES, least=0) or None,
+                person.integer("since", 0, limits.TIME_MOST),
             )
-            for one in people
+            for person in people
         ),
         tuple(
             KnownEpoch(
-                one.bytes("secret", KEY_BYTES),
-                one.text("circle", limits.AUDIENCE_BYTES),
-                one.integer("made", 0, limits.TIME_MOST),
+                epoch.bytes("secret", KEY_BYTES),
+                epoch.text("circle", limits.AUDIENCE_BYTES),
+                epoch.integer("made", 0, limits.TIME_MOST),
             )
-            for one in epochs
+            for epoch in epochs
         ),
         fields.integer("part", 0, MAX_PARTS - 1),
         fields.integer("parts", 1, MAX_PARTS),
     )
 
 
-def _list(fields: Fields, name: str) -> list[Value]:
+def _read_list(fields: Fields, name: str) -> list[Value]:
     return checked_list(fields.take(name), name, 0, MAX_CONTENT_BYTES)
 
 
-def _named(value: Value, *names: str) -> Fields:
+def _name_values(value: Value, *names: str) -> Fields:
     """An entry's values by name; later programs may append more."""
     return Fields(
         dict(zip(names, checked_list(value, names[0], len(names), MAX_CONTENT_BYTES), strict=False))

@@ -6,7 +6,7 @@ from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.limits import LINKS, REFERRAL_NAME_BYTES, REPLACES, TEXT_BYTES
+from pkn_protocol.records.limits import LINKS, MAX_REFERRAL_NAME_BYTES, REPLACES, TEXT_BYTES
 from pkn_protocol.records.model import Comment, Item, Record, Referral
 from pkn_protocol.records.rosters import name_in
 
@@ -17,12 +17,12 @@ SOLVED, CLOSED = "solved", "closed"
 CLOSED_TEXT = "Closed."
 REFERRED, ENDED = "referred", "ended"
 STATUS_TEXTS = {REFERRED: "Passed on.", ENDED: "Ended.", SOLVED: "Solved.", CLOSED: CLOSED_TEXT}
-ANSWERS, REPLIES = " answers: ", " replies: "
-ANSWER_BYTES = TEXT_BYTES - REFERRAL_NAME_BYTES - len(ANSWERS)
+ANSWER_SEPARATOR, REPLY_SEPARATOR = " answers: ", " replies: "
+MAX_ANSWER_BYTES = TEXT_BYTES - MAX_REFERRAL_NAME_BYTES - len(ANSWER_SEPARATOR)
 """The longest answer that fits into its copy."""
 MAX_RECIPIENTS, MAX_ANSWERS = 3, 10
 """People for each question, and answers of each. They bound what strangers write to the asker's readers."""
-MAX_PICTURES, PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
+MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
 """The pictures of an enclosure, and their size together. The go-between holds them in memory."""
 
 
@@ -40,7 +40,7 @@ def is_enclosure(record: Record) -> bool:
     return is_marked and only_member(record.audience or "") is not None
 
 
-def is_kept(record: Record) -> bool:
+def is_kept_note(record: Record) -> bool:
     """Tell whether a record is the asker's copy of an enclosure for the readers of her question."""
     body = record.body
     is_marked = record.kind == "note" and isinstance(body, Item) and body.onward and bool(body.derived_from)
@@ -64,7 +64,7 @@ def forbidding_fields(original: Cid) -> dict[str, Value]:
     return {"base": [CidLink(original)]}
 
 
-def forbidden_by(retraction: Record) -> tuple[Cid, ...]:
+def forbidden_originals_of(retraction: Record) -> tuple[Cid, ...]:
     """List the originals that the author of a retraction never copies again."""
     return Fields(dict(retraction.extra)).added("base", Fields.records, REPLACES) or ()
 
@@ -77,7 +77,7 @@ def may_pass_on(version: Record, owner: AuthorId | None) -> bool:
     return body.referral is None and (body.onward or version.audience is None)
 
 
-def readers_of(audience: str | None) -> str:
+def audience_kind_of(audience: str | None) -> str:
     """Describe a question's audience without naming a circle or a person."""
     if audience is None:
         return "public"

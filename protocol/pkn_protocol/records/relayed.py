@@ -55,29 +55,31 @@ def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None
         ]
         if not _is_for_relaying(record, remark):
             return None
-        name = _claimed_name(remark, others)
+        name = _read_claimed_name(remark, others)
         if not is_verified:
-            for one in (remark, *others):
-                verify_record(one)
+            for inner in (remark, *others):
+                verify_record(inner)
         return Relayed(remark, name)
     except (RecordError, BadEncoding):
         return None
 
 
-def _claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
+def _read_claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
     """The name in the profile, if there is one.
 
     Raises:
         BadField: other records are with the remark than should be.
     """
-    devices = {one.body.device: one for one in others if isinstance(one.body, Device)}
-    profiles = [one for one in others if isinstance(one.body, Profile)]
+    devices = {record.body.device: record for record in others if isinstance(record.body, Device)}
+    profiles = [record for record in others if isinstance(record.body, Profile)]
     if len(devices) + len(profiles) != len(others) or len(profiles) > 1:
         raise BadField("records: something else than devices and one profile is with the remark")
-    signers = {one.by for one in (remark, *profiles)}
-    if devices.keys() != signers or any(one.author != remark.author or not one.understood for one in others):
+    signers = {record.by for record in (remark, *profiles)}
+    if devices.keys() != signers or any(
+        record.author != remark.author or not record.understood for record in others
+    ):
         raise BadField("records: the devices that signed, and those alone, go with the remark")
-    return next((one.body.name for one in profiles if isinstance(one.body, Profile)), None)
+    return next((profile.body.name for profile in profiles if isinstance(profile.body, Profile)), None)
 
 
 def _is_for_relaying(record: Record, remark: Record) -> bool:

@@ -35,12 +35,12 @@ CIRCLE_NAME_BYTES = 32
 MEMBER_NAME_BYTES = 32
 """The names of all people in a circle fit into a grant in place of its earlier keys."""
 MAX_EPOCHS = 65_535
-_FIRST_BYTES = 2
-_ENTRY_BYTES = KEY_BYTES + _FIRST_BYTES
-_OWNER_BYTES = 16
-_OWNER_CHARS = 26
-_OWNER_PERSON = b"pkn circle owner"
-_ROSTER_PERSON = b"pkn roster     1"
+_FIRST_EPOCH_BYTES = 2
+_ENTRY_BYTES = KEY_BYTES + _FIRST_EPOCH_BYTES
+_OWNER_HASH_BYTES = 16
+_OWNER_HASH_CHARS = 26
+_OWNER_DOMAIN = b"pkn circle owner"
+_ROSTER_DOMAIN = b"pkn roster     1"
 
 
 @value_class
@@ -135,12 +135,12 @@ class NamedCircle:
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
         return self.removers
 
-    def oldest_first(self) -> list[bytes]:
+    def epoch_tags_in_order(self) -> list[bytes]:
         """List the tags of the epochs, without those of a deleted circle of this name."""
         numbered = sorted((number, tag) for tag, number in self.epochs.items())
         return [tag for number, tag in numbered if number >= self.last.start]
 
-    def has_ended(self, tag: bytes) -> bool:
+    def has_epoch_ended(self, tag: bytes) -> bool:
         """Tell whether an epoch may be from before a change of members."""
         return self.is_forked or tag != self.last.tag
 
@@ -151,22 +151,22 @@ class NamedCircle:
         """The tags of the epochs whose keys somebody may have, newest first."""
         if person not in self.people:
             return []
-        first = 0 if person == self.owner else max(self.last.members[person], self.last.start)
-        readable = [(number, tag) for tag, number in self.epochs.items() if number >= first]
+        first_epoch = 0 if person == self.owner else max(self.last.members[person], self.last.start)
+        readable = [(number, tag) for tag, number in self.epochs.items() if number >= first_epoch]
         return [tag for _, tag in sorted(readable, reverse=True)]
 
 
 @lru_cache(maxsize=1024)
 def named_circle(owner: AuthorId, name: str) -> str:
     """The `audience` of a circle: a digest of its owner, a slash, the name."""
-    digest = blake2b(owner, digest_size=_OWNER_BYTES, person=_OWNER_PERSON).digest()
+    digest = blake2b(owner, digest_size=_OWNER_HASH_BYTES, person=_OWNER_DOMAIN).digest()
     return f"{b32encode(digest).decode().rstrip('=').lower()}/{name}"
 
 
 def name_in(audience: str) -> str | None:
     """The name of the circle that an `audience` means; None for other audiences."""
     owner, _, name = audience.partition("/")
-    return name if len(owner) == _OWNER_CHARS and name else None
+    return name if len(owner) == _OWNER_HASH_CHARS and name else None
 
 
 def is_circle_name(name: str) -> bool:
@@ -207,18 +207,22 @@ def seal_roster(
     """
     if not is_circle_name(name) or len(members) > MAX_MEMBERS or number > MAX_EPOCHS:
         raise ValueError("a circle with this name, or so many members or epochs, cannot be written")
-    listed = b"".join(key + members[key].to_bytes(_FIRST_BYTES, "big") for key in sorted(members))
+    packed_members = b"".join(
+        key + members[key].to_bytes(_FIRST_EPOCH_BYTES, "big") for key in sorted(members)
+    )
     optional = {} if membership is None else membership.fields(sorted(members))
     if start:
         optional["start"] = start
     if names:
-        optional["names"] = "/".join(member_name(names.get(one, "")) for one in (owner, *sorted(members)))
+        optional["names"] = "/".join(
+            member_name(names.get(person, "")) for person in (owner, *sorted(members))
+        )
     if changes is not None:
         optional["changes"] = changes
     if quit_at:
         optional["quit"] = quit_at
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        encode({"name": name, "number": number, "members": listed, **optional}),
+        encode({"name": name, "number": number, "members": packed_members, **optional}),
         epoch.tag + owner,
         nonce,
         _roster_key(epoch, nonce),
@@ -242,16 +246,19 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         name = fields.text("name", CIRCLE_NAME_BYTES)
         number = fields.integer("number", 0, MAX_EPOCHS)
         start = fields.optional_integer("start", 0, number) or 0
-        listed = fields.bytes("members", 0, MAX_MEMBERS * _ENTRY_BYTES)
-        entries = [listed[at : at + _ENTRY_BYTES] for at in range(0, len(listed), _ENTRY_BYTES)]
-        membership = read_membership(fields, [AuthorId(one[:KEY_BYTES]) for one in entries])
+        packed_members = fields.bytes("members", 0, MAX_MEMBERS * _ENTRY_BYTES)
+        entries = [
+            packed_members[offset : offset + _ENTRY_BYTES]
+            for offset in range(0, len(packed_members), _ENTRY_BYTES)
+        ]
+        membership = read_membership(fields, [AuthorId(entry[:KEY_BYTES]) for entry in entries])
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
         return None
-    if not is_circle_name(name) or len(listed) % _ENTRY_BYTES:
+    if not is_circle_name(name) or len(packed_members) % _ENTRY_BYTES:
         return None
-    members = {AuthorId(one[:KEY_BYTES]): int.from_bytes(one[KEY_BYTES:], "big") for one in entries}
+    members = {AuthorId(entry[:KEY_BYTES]): int.from_bytes(entry[KEY_BYTES:], "big") for entry in entries}
     # Earlier programs ignore these fields, so a bad one must not make the roster count as absent.
-    names, quit_at = _names(fields.take("names"), [grant.author, *members]), fields.take("quit")
+    names, quit_at = _parse_member_names(fields.take("names"), [grant.author, *members]), fields.take("quit")
     changes = fields.take("changes")
     members.pop(grant.author, None)
     return Roster(
@@ -270,11 +277,13 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
     )
 
 
-def _names(value: object, people: Sequence[AuthorId]) -> dict[AuthorId, str]:
+def _parse_member_names(value: object, people: Sequence[AuthorId]) -> dict[AuthorId, str]:
     names = value.split("/") if isinstance(value, str) else []
     if len(names) != len(people):
         return {}
-    return {one: name for one, name in zip(people, names, strict=True) if name and name == member_name(name)}
+    return {
+        person: name for person, name in zip(people, names, strict=True) if name and name == member_name(name)
+    }
 
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
@@ -282,46 +291,58 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
     by_circle: dict[str, list[Roster]] = {}
     for roster in rosters:
         by_circle.setdefault(roster.circle, []).append(roster)
-    found = {}
-    for circle, known in by_circle.items():
+    circles = {}
+    for circle, circle_rosters in by_circle.items():
         # An epoch keeps its number. If its owner says several, the lowest one gives the key to the fewest.
         epochs: dict[bytes, int] = {}
-        for roster in known:
+        for roster in circle_rosters:
             epochs[roster.tag] = min(roster.number, epochs.get(roster.tag, roster.number))
-        known.sort(key=lambda roster: roster.order)
-        members, membership = merged_members([(one.members, one.membership) for one in known])
-        start = max(one.start for one in known)
-        last = replace(known[-1], members=members, membership=membership, start=start)
-        since_start = [one for one in known if one.number >= start]
-        quits = {one.quit for one in since_start if one.quit}
-        found[circle] = NamedCircle(
+        circle_rosters.sort(key=lambda roster: roster.order)
+        members, membership = merged_members(
+            [(roster.members, roster.membership) for roster in circle_rosters]
+        )
+        start = max(roster.start for roster in circle_rosters)
+        last = replace(circle_rosters[-1], members=members, membership=membership, start=start)
+        since_start = [roster for roster in circle_rosters if roster.number >= start]
+        quit_times = {roster.quit for roster in since_start if roster.quit}
+        circles[circle] = NamedCircle(
             last,
             epochs,
-            is_forked=last != known[-1],
-            names={person: name for one in since_start for person, name in one.names.items()},
-            leavers=_leavers(since_start, last, quits) if quits else {},
-            removals=frozenset[int]().union(*(one.membership.left.values() for one in known)) - quits,
-            former=frozenset(person for one in since_start for person in one.members).difference(members),
-            has_changes=any(one.changes is not None for one in known),
+            is_forked=last != circle_rosters[-1],
+            names={person: name for roster in since_start for person, name in roster.names.items()},
+            leavers=_find_leavers(since_start, last, quit_times) if quit_times else {},
+            removals=frozenset[int]().union(*(roster.membership.left.values() for roster in circle_rosters))
+            - quit_times,
+            former=frozenset(person for roster in since_start for person in roster.members).difference(
+                members
+            ),
+            has_changes=any(roster.changes is not None for roster in circle_rosters),
         )
-    return found
+    return circles
 
 
-def _leavers(known: Sequence[Roster], last: Roster, quits: set[int]) -> dict[AuthorId, int]:
-    firsts = {person: first for one in known for person, first in one.members.items()}
-    joined = {person: time for one in known for person, time in one.membership.joined.items()}
+def _find_leavers(rosters: Sequence[Roster], last: Roster, quit_times: set[int]) -> dict[AuthorId, int]:
+    first_epochs = {
+        person: first_epoch for roster in rosters for person, first_epoch in roster.members.items()
+    }
+    joined = {person: time for roster in rosters for person, time in roster.membership.joined.items()}
     # Another device of the owner may have removed a person before this one let them leave.
-    removed = {who: time for one in known for who, time in one.membership.left.items() if time not in quits}
+    removed = {
+        person_hash: time
+        for roster in rosters
+        for person_hash, time in roster.membership.left.items()
+        if time not in quit_times
+    }
     return {
-        person: first
-        for person, first in firsts.items()
-        if last.membership.left.get(mark(person)) in quits
+        person: first_epoch
+        for person, first_epoch in first_epochs.items()
+        if last.membership.left.get(mark(person)) in quit_times
         and removed.get(mark(person), 0) <= joined.get(person, 0)
     }
 
 
 def _roster_key(epoch: EpochKey, nonce: bytes) -> bytes:
-    return blake2b(nonce, digest_size=KEY_BYTES, key=epoch.secret, person=_ROSTER_PERSON).digest()
+    return blake2b(nonce, digest_size=KEY_BYTES, key=epoch.secret, person=_ROSTER_DOMAIN).digest()
 
 
 add_aliases(globals())

@@ -13,7 +13,7 @@ from pkn_protocol.records.hidden import PART_BYTES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
-PAGE = "page"
+PAGE_FIELD = "page"
 MAX_PAGE_BYTES = 1024 * 1024
 """The longest articles of Wikipedia fit, with the addresses of their links."""
 
@@ -24,16 +24,21 @@ class SavedPage:
     is_markdown: bool = False
 
 
-def page_fields(about: Cid, page: SavedPage) -> list[dict[str, Value]]:
+def encode_saved_page(version_id: Cid, page: SavedPage) -> list[dict[str, Value]]:
     """Make the fields of the records that hold the web page of one version."""
     data = zlib.compress(bytes([page.is_markdown]) + page.text.encode())
     return [
-        {"about": CidLink(about), PAGE: _digest(data), "offset": at, "data": data[at : at + PART_BYTES]}
-        for at in range(0, len(data), PART_BYTES)
+        {
+            "about": CidLink(version_id),
+            PAGE_FIELD: _digest(data),
+            "offset": offset,
+            "data": data[offset : offset + PART_BYTES],
+        }
+        for offset in range(0, len(data), PART_BYTES)
     ]
 
 
-def read_page(records: Iterable[Mapping[str, Value]]) -> SavedPage | None:
+def decode_saved_page(records: Iterable[Mapping[str, Value]]) -> SavedPage | None:
     """Join the fields of one version's records. Two devices may each have saved a text: the longer counts."""
     parts, pages = defaultdict[bytes, dict[int, bytes]](dict), []
     for fields in records:

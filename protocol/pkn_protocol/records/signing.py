@@ -73,16 +73,16 @@ class Ed25519Key:
         """
         if not is_valid_public_key(other):
             raise ValueError("not a valid Ed25519 key")
-        mine = nacl.bindings.crypto_sign_ed25519_sk_to_curve25519(self._secret)
-        theirs = nacl.bindings.crypto_sign_ed25519_pk_to_curve25519(other)
-        return bytes(nacl.bindings.crypto_scalarmult(mine, theirs))
+        own_secret = nacl.bindings.crypto_sign_ed25519_sk_to_curve25519(self._secret)
+        other_public = nacl.bindings.crypto_sign_ed25519_pk_to_curve25519(other)
+        return bytes(nacl.bindings.crypto_scalarmult(own_secret, other_public))
 
     def open_box(self, box: bytes) -> bytes | None:
         """The plaintext of a libsodium sealed box made for this key; None if it is for another one."""
-        mine = nacl.bindings.crypto_sign_ed25519_sk_to_curve25519(self._secret)
-        public = nacl.bindings.crypto_scalarmult_base(mine)
+        own_secret = nacl.bindings.crypto_sign_ed25519_sk_to_curve25519(self._secret)
+        public = nacl.bindings.crypto_scalarmult_base(own_secret)
         try:
-            return bytes(nacl.bindings.crypto_box_seal_open(box, public, mine))
+            return bytes(nacl.bindings.crypto_box_seal_open(box, public, own_secret))
         except (nacl.exceptions.CryptoError, ValueError, TypeError):
             return None
 

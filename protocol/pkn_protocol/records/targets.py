@@ -21,7 +21,7 @@ TRUNCATED = bytes(KEY_BYTES)
 """The key that says that the record had no room for all entries."""
 # Elsewhere a # may belong to the name of a file.
 _ANCHOR = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
-_OPEN = NOWHERE[:3]
+_UNRESOLVED_PREFIX = NOWHERE[:3]
 # A pattern that begins with its dot is tried at dots only.
 _NOTE_SUFFIX = re.compile(r"\.(?<=[^/]\.)(?:md|markdown|txt|org|html?)$")
 
@@ -35,33 +35,36 @@ def name_key(name: str) -> str:
 
 def wanted_target(key: str) -> bytes:
     """Make the target of a link that readers resolve by its name. Backlinks are found by it."""
-    return _OPEN + blake2b(key.encode(), digest_size=HANDLE_BYTES - len(_OPEN)).digest()
+    return (
+        _UNRESOLVED_PREFIX
+        + blake2b(key.encode(), digest_size=HANDLE_BYTES - len(_UNRESOLVED_PREFIX)).digest()
+    )
 
 
-def former_name(key: str) -> bytes:
+def hash_former_name(key: str) -> bytes:
     """Hash a `name_key` for the field `formerly`. So a title that was dropped or erased is not repeated."""
     # Equal to the target of a link by that name, so that backlinks need no plain name.
     return wanted_target(key)
 
 
-def former_names(formerly: bytes | None) -> list[bytes]:
+def split_former_names(formerly: bytes | None) -> list[bytes]:
     """Split the field `formerly` into its hashes."""
     data = formerly or b""
-    return [data[at : at + HANDLE_BYTES] for at in range(0, len(data), HANDLE_BYTES)]
+    return [data[offset : offset + HANDLE_BYTES] for offset in range(0, len(data), HANDLE_BYTES)]
 
 
 def is_open(target: bytes) -> bool:
     """Tell whether a target names no item: it is `NOWHERE`, or a wanted name."""
-    return target.startswith(_OPEN)
+    return target.startswith(_UNRESOLVED_PREFIX)
 
 
 def link_key(href: str) -> bytes:
     """Hash a link, given without the escapes of Markdown and HTML."""
     if href.startswith("[[") and href.endswith("]]"):
-        plain = "[[" + href[2:-2].replace("\\|", "|").strip() + "]]"
+        normalised = "[[" + href[2:-2].replace("\\|", "|").strip() + "]]"
     else:
-        plain = unquote(_ANCHOR.sub(r"\1", href) if "#" in href else href)
-    return blake2b(plain.encode("utf-8", "replace"), digest_size=KEY_BYTES).digest()
+        normalised = unquote(_ANCHOR.sub(r"\1", href) if "#" in href else href)
+    return blake2b(normalised.encode("utf-8", "replace"), digest_size=KEY_BYTES).digest()
 
 
 def pack_targets(table: Mapping[bytes, bytes], room: int) -> bytes:
@@ -76,4 +79,7 @@ def unpack_targets(packed: bytes | None) -> dict[bytes, bytes]:
     """Read short ids and handles by the keys of their links."""
     data = packed or b""
     starts = range(0, len(data), ENTRY_BYTES)
-    return {data[at : at + KEY_BYTES]: data[at + KEY_BYTES : at + ENTRY_BYTES] for at in starts}
+    return {
+        data[offset : offset + KEY_BYTES]: data[offset + KEY_BYTES : offset + ENTRY_BYTES]
+        for offset in starts
+    }

@@ -77,14 +77,14 @@ class PayloadWalk:
     """
 
     def __init__(self, payload: Payload, *, first: int = 0, last: int | None = None) -> None:
-        stored = stored_size(payload.size, sealed=payload.key is not None)
-        levels = tree_levels(stored)
+        stored_bytes = stored_size(payload.size, sealed=payload.key is not None)
+        levels = tree_levels(stored_bytes)
         if not (is_raw_cid(payload.cid) if levels == 0 else is_record_cid(payload.cid)):
             raise BadManifest("the root is not of the kind that the size demands")
-        self._first = first
-        self._last = stored if last is None else last
+        self._range_start = first
+        self._range_end = stored_bytes if last is None else last
         # What is to come, the next one last.
-        self._stack = [_wanted(payload.cid, levels, 0, stored)]
+        self._stack = [_make_wanted_block(payload.cid, levels, 0, stored_bytes)]
 
     @property
     def wanted(self) -> WantedBlock | None:
@@ -97,11 +97,13 @@ class PayloadWalk:
         stack = self._stack
         start = len(stack)
         if begin:
-            start = next((n for n in range(len(stack), 0, -1) if _end(stack[n - 1]) > begin), len(stack))
-        found = stack[max(0, start - most) : start][::-1]
-        if len(found) < most and start < len(stack):
-            found += stack[max(start, len(stack) - (most - len(found))) :][::-1]
-        return found
+            start = next(
+                (n for n in range(len(stack), 0, -1) if _end_offset(stack[n - 1]) > begin), len(stack)
+            )
+        blocks = stack[max(0, start - most) : start][::-1]
+        if len(blocks) < most and start < len(stack):
+            blocks += stack[max(start, len(stack) - (most - len(blocks))) :][::-1]
+        return blocks
 
     def receive(self, block: bytes, wanted: WantedBlock | None = None) -> WantedBlock:
         """Take a block that was wanted (None: the next one), checked; returns what it was.
@@ -120,18 +122,18 @@ class PayloadWalk:
 
     def pass_over(self, wanted: WantedBlock | None = None) -> WantedBlock:
         """Leave out a chunk that is already held."""
-        return self._stack.pop(self._place(wanted or self._stack[-1]))
+        return self._stack.pop(self._index_of(wanted or self._stack[-1]))
 
-    def _place(self, wanted: WantedBlock) -> int:
-        for place in range(len(self._stack) - 1, -1, -1):
-            if self._stack[place] == wanted:
-                return place
+    def _index_of(self, wanted: WantedBlock) -> int:
+        for index in range(len(self._stack) - 1, -1, -1):
+            if self._stack[index] == wanted:
+                return index
         raise LookupError("this block is not wanted")
 
     def _descend(self, block: bytes, wanted: WantedBlock) -> None:
-        place = self._place(wanted)
+        index = self._index_of(wanted)
         if wanted.level == 0:
-            del self._stack[place]
+            del self._stack[index]
             return
         try:
             entries = decode_manifest(block, stored=wanted.stored, level=wanted.level)
@@ -139,18 +141,18 @@ class PayloadWalk:
             self._stack.clear()
             raise
         offset = wanted.offset
-        below = []
+        children = []
         for entry in entries:
-            one = _wanted(entry.cid, wanted.level - 1, offset, entry.length)
+            child = _make_wanted_block(entry.cid, wanted.level - 1, offset, entry.length)
             offset += entry.length
-            if offset > self._first and one.offset < self._last:
-                below.append(one)
-        self._stack[place : place + 1] = reversed(below)
+            if offset > self._range_start and child.offset < self._range_end:
+                children.append(child)
+        self._stack[index : index + 1] = reversed(children)
 
 
-def _end(wanted: WantedBlock) -> int:
+def _end_offset(wanted: WantedBlock) -> int:
     return wanted.offset + wanted.stored
 
 
-def _wanted(cid: Cid, level: int, offset: int, stored: int) -> WantedBlock:
-    return WantedBlock(cid, level, offset, stored, stored if level == 0 else MANIFEST_BYTES)
+def _make_wanted_block(cid: Cid, level: int, offset: int, stored_bytes: int) -> WantedBlock:
+    return WantedBlock(cid, level, offset, stored_bytes, stored_bytes if level == 0 else MANIFEST_BYTES)

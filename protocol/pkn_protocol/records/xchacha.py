@@ -17,15 +17,15 @@ from cryptography.hazmat.primitives.ciphers.algorithms import ChaCha20
 
 LARGE_BYTES = 64 * 1024
 """From here on OpenSSL saves clearly more than the subkey costs."""
-_CONSTANT = b"expand 32-byte k"
-_WORDS = struct.Struct("<8I")
+_CHACHA_CONSTANT = b"expand 32-byte k"
+_EIGHT_UINT32 = struct.Struct("<8I")
 
 
 def encrypt(key: bytes, nonce: bytes, plaintext: bytes, associated: bytes) -> bytes:
     """Return the ciphertext with its tag."""
     if len(plaintext) < LARGE_BYTES:
         return nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(plaintext, associated, nonce, key)
-    cipher, short_nonce = _derive(key, nonce)
+    cipher, short_nonce = _derive_cipher(key, nonce)
     return cipher.encrypt(short_nonce, plaintext, associated)
 
 
@@ -34,15 +34,19 @@ def decrypt(key: bytes, nonce: bytes, sealed: bytes, associated: bytes) -> bytes
     try:
         if len(sealed) < LARGE_BYTES:
             return nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(sealed, associated, nonce, key)
-        cipher, short_nonce = _derive(key, nonce)
+        cipher, short_nonce = _derive_cipher(key, nonce)
         return cipher.decrypt(short_nonce, sealed, associated)
     except (nacl.exceptions.CryptoError, InvalidTag) as error:
         raise ValueError("the tag is wrong") from error
 
 
-def _derive(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes]:
+def _derive_cipher(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes]:
     # HChaCha20 is the first and last row of a ChaCha20 block, before the input is added to it.
     block = Cipher(ChaCha20(key, nonce[:16]), None).encryptor().update(bytes(64))
-    pairs = zip(_WORDS.unpack(block[:16] + block[48:]), _WORDS.unpack(_CONSTANT + nonce[:16]), strict=True)
-    subkey = _WORDS.pack(*((word - added) & 0xFFFFFFFF for word, added in pairs))
+    pairs = zip(
+        _EIGHT_UINT32.unpack(block[:16] + block[48:]),
+        _EIGHT_UINT32.unpack(_CHACHA_CONSTANT + nonce[:16]),
+        strict=True,
+    )
+    subkey = _EIGHT_UINT32.pack(*((word - added) & 0xFFFFFFFF for word, added in pairs))
     return ChaCha20Poly1305(subkey), bytes(4) + nonce[16:]

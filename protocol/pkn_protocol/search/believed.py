@@ -29,11 +29,11 @@ def document_of(record: Record) -> FileFormat | None:
 
 def analysed_as(item: Item) -> str:
     """Return the language in which an item is analysed."""
-    return _stemmed_as(item.lang or _DEFAULT_LANG)
+    return _stemming_language(item.lang or _DEFAULT_LANG)
 
 
 @lru_cache(maxsize=256)
-def _stemmed_as(tag: str) -> str:
+def _stemming_language(tag: str) -> str:
     # All languages without a stemmer share one name, so a peer's tags cannot fill the caches.
     return read_as(tag)
 

@@ -7,7 +7,7 @@ from urllib.parse import unquote, urlsplit
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.sketch import BadSketch, Sketch, decode_sketch
 
-_TRACKING = ("utm_", "fbclid=", "gclid=", "msclkid=", "mc_cid=", "mc_eid=", "igshid=")
+_TRACKING_PARAMETERS = ("utm_", "fbclid=", "gclid=", "msclkid=", "mc_cid=", "mc_eid=", "igshid=")
 
 
 def has_page(record: Record) -> bool:
@@ -51,7 +51,11 @@ def canonical_address(url: str) -> str:
         return url
     if parts.scheme not in ("http", "https") or not parts.hostname or "\\" in parts.netloc:
         return url
-    query = "&".join(one for one in parts.query.split("&") if one and not one.startswith(_TRACKING))
+    query = "&".join(
+        parameter
+        for parameter in parts.query.split("&")
+        if parameter and not parameter.startswith(_TRACKING_PARAMETERS)
+    )
     # Web applications name their pages in the fragment.
     route = parts.fragment if "/" in parts.fragment or parts.fragment.startswith("!") else ""
     path = unquote(parts.path, errors="backslashreplace").rstrip("/")

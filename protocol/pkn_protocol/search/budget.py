@@ -24,8 +24,8 @@ class Budget:
 
     def divided(self, parts: int) -> Budget:
         """Return the share of each of `parts` peers, less one node and one hop for the peer itself."""
-        each = max(1, parts)
-        return Budget(max(0, self.nodes // each - 1), self.bytes // each, max(0, self.hops - 1))
+        divisor = max(1, parts)
+        return Budget(max(0, self.nodes // divisor - 1), self.bytes // divisor, max(0, self.hops - 1))
 
     def capped(self) -> Budget:
         """Limit a budget from a peer's message to that of a whole query."""
@@ -36,7 +36,7 @@ class SeenQueries:
     """Ids of recent queries, kept so that none is answered twice."""
 
     def __init__(self, most: int = _MAX_SEEN_QUERIES) -> None:
-        self._most = most
+        self._limit = most
         self._seen: dict[bytes, None] = {}
 
     def is_new(self, query_id: bytes) -> bool:
@@ -44,7 +44,7 @@ class SeenQueries:
         if query_id in self._seen:
             return False
         self._seen[query_id] = None
-        while len(self._seen) > self._most:
+        while len(self._seen) > self._limit:
             del self._seen[next(iter(self._seen))]
         return True
 

@@ -20,8 +20,8 @@ class CommentTerms:
 
 def comment_terms(text: str, item: Item | None) -> CommentTerms:
     """Return a comment's terms. Like queries, comments are analysed in the item's language."""
-    analysed, whole = both_stems(text, language_of_comments(item))
-    return CommentTerms(frozenset(whole), length_of_code(length_code(max(len(analysed), 1))))
+    base_stems, all_stems = both_stems(text, language_of_comments(item))
+    return CommentTerms(frozenset(all_stems), length_of_code(length_code(max(len(base_stems), 1))))
 
 
 def language_of_comments(item: Item | None) -> str:

@@ -12,7 +12,7 @@ from pkn_protocol.search.names import Name, best_name, name_score, names_of, nam
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
-from pkn_protocol.text.headings import HEADING_SHARE
+from pkn_protocol.text.headings import HEADING_WEIGHT
 from pkn_protocol.text.indexed import IndexedText, index_text, stems_for_index
 from pkn_protocol.text.sketch import (
     BadSketch,
@@ -51,8 +51,8 @@ def terms_of(
     if not isinstance(item, Item):
         return terms
     if page is not None:
-        for stem, kind in page.classes.items():
-            terms.classes[stem] = max(kind, terms.classes.get(stem, 0))
+        for stem, frequency_class in page.classes.items():
+            terms.classes[stem] = max(frequency_class, terms.classes.get(stem, 0))
         terms = Terms(terms.classes, length_of(terms.length + page.length, ()))
     names = names_of(item, text.title if isinstance(text, IndexedText) else None)
     for stem in names:
@@ -67,24 +67,24 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
         return Terms({}, 0)
     classes: dict[int, int] = {}
     length = 0
-    is_whole = text is not None
+    has_full_text = text is not None
     text = text or sketch
-    if text is None and (counted := counted_sketch(item)) is not None:
+    if text is None and (trusted_sketch := counted_sketch(item)) is not None:
         with suppress(BadSketch):
-            text = decode_sketch(counted)
+            text = decode_sketch(trusted_sketch)
     if text is not None:
         classes, length = dict(text.classes), text.length
-    extra = tag_stems(item)
+    extra_stems = tag_stems(item)
     if not classes:
         lang = analysed_as(item)
-        extra += analyse(item.title, lang)
+        extra_stems += analyse(item.title, lang)
         if item.name is not None:
-            extra += analyse(item.name, lang)
-    if not is_whole:
+            extra_stems += analyse(item.name, lang)
+    if not has_full_text:
         # For a whole text, `names_of` adds the tags.
-        for stem in extra:
+        for stem in extra_stems:
             classes.setdefault(stem, 0)
-    return Terms(classes, length_of(length, extra))
+    return Terms(classes, length_of(length, extra_stems))
 
 
 def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = None) -> IndexedText:
@@ -92,19 +92,21 @@ def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = Non
 
     `content` is the visible text of the payload. `seen` strips a passage of Markdown.
     """
-    return indexed_text(item, content, item_stems(item, content), seen)
+    return build_indexed_text(item, content, item_stems(item, content), seen)
 
 
-def indexed_text(
-    item: Item, content: str, stems: TextStems, seen: Callable[[str], str] | None = None
+def build_indexed_text(
+    item: Item, content: str, stems: TextStems, strip_markdown: Callable[[str], str] | None = None
 ) -> IndexedText:
     """Make `text_stems` from `item_stems`."""
     if item.payload is None:
         return stems_for_index(stems, listed_words(content))
-    if seen is None and item.payload.type.startswith("text/markdown"):
+    if strip_markdown is None and item.payload.type.startswith("text/markdown"):
         # Its headings count all the same.
-        seen = str
-    return index_text(content, stems, analysed_as(item), title=item.title, excerpt=item.excerpt, seen=seen)
+        strip_markdown = str
+    return index_text(
+        content, stems, analysed_as(item), title=item.title, excerpt=item.excerpt, strip_markup=strip_markdown
+    )
 
 
 def item_stems(item: Item, content: str) -> TextStems:
@@ -154,20 +156,24 @@ def text_score(
     if not has_words(query, terms, lang):
         return None
     classes = [best_class(term, terms.classes) for term in query.terms]
-    return bm25(classes, terms.length, statistics) + _named(terms.names, query, statistics)
+    return bm25(classes, terms.length, statistics) + _name_bonus(terms.names, query, statistics)
 
 
-def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
+def _name_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
     """Return the bonus for matches in an item's name."""
     if query.stems.isdisjoint(names):
         return 0.0
-    weights, places = statistics.weights(), naming_terms(query.terms)
-    terms = [query.terms[place] for place in places]
-    found = [best_name(term.stems, names) for term in terms]
+    weights, positions = statistics.weights(), naming_terms(query.terms)
+    terms = [query.terms[position] for position in positions]
+    name_roles = [best_name(term.stems, names) for term in terms]
     # A word in a script without spaces has several terms. All must match, as one bigram says little.
-    missing = {term.word for term, name in zip(terms, found, strict=True) if name is None}
-    found = [None if term.word in missing else name for term, name in zip(terms, found, strict=True)]
-    return name_score(found, [weights[place] for place in places], len({term.stems for term in terms}))
+    missing_words = {term.word for term, role in zip(terms, name_roles, strict=True) if role is None}
+    name_roles = [
+        None if term.word in missing_words else role for term, role in zip(terms, name_roles, strict=True)
+    ]
+    return name_score(
+        name_roles, [weights[position] for position in positions], len({term.stems for term in terms})
+    )
 
 
 def text_vector(item: Item, content: str, seen: Callable[[str], str] | None = None) -> TermVector:
@@ -194,33 +200,46 @@ def full_text_scores(
     texts: Sequence[tuple[TermVector, Mapping[int, int]]], query: Query, statistics: Statistics
 ) -> list[float]:
     """Give each (vector, names) its `full_text_score`. A title counts as much as any heading among them."""
-    rows = [_frequencies(vector, names, query) for vector, names in texts]
-    terms = len(query.terms)
-    titled = [
-        {query.term_numbers[stem] for stem in query.stems.intersection(names) if names[stem] > Name.TAG}
+    rows = [_count_terms(vector, names, query) for vector, names in texts]
+    term_count = len(query.terms)
+    title_terms_by_text = [
+        {query.term_index_by_stem[stem] for stem in query.stems.intersection(names) if names[stem] > Name.TAG}
         for _, names in texts
     ]
-    rivals = {
-        at: max((row[terms + at] for row, own in zip(rows, titled, strict=True) if at not in own), default=0)
-        for at in set[int]().union(*titled)
+    best_heading_counts = {
+        column: max(
+            (
+                row[term_count + column]
+                for row, title_terms in zip(rows, title_terms_by_text, strict=True)
+                if column not in title_terms
+            ),
+            default=0,
+        )
+        for column in set[int]().union(*title_terms_by_text)
     }
     scores = []
-    for (vector, names), row, own in zip(texts, rows, titled, strict=True):
-        length, in_headings = length_of_code(length_code(max(vector.length, 1))), row[terms:]
-        for at in own:
-            in_headings[at] = max(in_headings[at], rivals[at])
-        headed = HEADING_SHARE * bm25_of(in_headings, length, statistics) if any(in_headings) else 0.0
-        scores.append(bm25_of(row[:terms], length, statistics) + headed + _named(names, query, statistics))
+    for (vector, names), row, title_terms in zip(texts, rows, title_terms_by_text, strict=True):
+        length, heading_counts = length_of_code(length_code(max(vector.length, 1))), row[term_count:]
+        for column in title_terms:
+            heading_counts[column] = max(heading_counts[column], best_heading_counts[column])
+        heading_score = (
+            HEADING_WEIGHT * bm25_of(heading_counts, length, statistics) if any(heading_counts) else 0.0
+        )
+        scores.append(
+            bm25_of(row[:term_count], length, statistics)
+            + heading_score
+            + _name_bonus(names, query, statistics)
+        )
     return scores
 
 
-def _frequencies(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
+def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
     """Count each term in a text, and then each in its headings."""
-    row, found = [0] * (2 * len(query.terms)), vector.counts(query.keys)
-    for key in query.stems.intersection(names).union(found):
-        count = found[key] or 1
-        for at in query.columns[key]:
-            row[at] = max(row[at], count)
+    row, counts = [0] * (2 * len(query.terms)), vector.counts(query.keys)
+    for key in query.stems.intersection(names).union(counts):
+        count = counts[key] or 1
+        for column in query.columns_by_key[key]:
+            row[column] = max(row[column], count)
     return row
 
 

@@ -39,12 +39,15 @@ class Threshold:
     share_of_best: float
 
 
-BY_WORDS = Threshold(0.87, 0.85)
-BY_MEANING = Threshold(0.76, 0.95)
+WORD_THRESHOLD = Threshold(0.87, 0.85)
+MEANING_THRESHOLD = Threshold(0.76, 0.95)
 """`bench.may_know` measures both thresholds."""
 SUGGESTION_LANGUAGE = "en"
-"""`BY_MEANING` holds for texts in this language and the model `english`. Others gained no precision."""
-MIN_RELEVANCE = BY_WORDS.score - _TITLE_WEIGHT
+"""`MEANING_THRESHOLD` holds for texts in this language and the model `english`.
+
+Others gained no precision.
+"""
+MIN_RELEVANCE = WORD_THRESHOLD.score - _TITLE_WEIGHT
 """Below it, not even a title with all words reaches the threshold."""
 
 
@@ -59,24 +62,26 @@ class RankedExpert:
 
 def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     """Rank people by their items. `hits` are (author, item, final rank), best first."""
-    found: dict[AuthorId, list[tuple[Cid, float]]] = defaultdict(list)
+    items_by_author: dict[AuthorId, list[tuple[Cid, float]]] = defaultdict(list)
     for author, item, score in hits:
-        found[author].append((item, score))
+        items_by_author[author].append((item, score))
     ranked = [
         RankedExpert(
             author,
-            sum(score * FADING**number for number, (_, score) in enumerate(items)),
+            sum(score * FADING**position for position, (_, score) in enumerate(items)),
             tuple(item for item, _ in items),
         )
-        for author, items in found.items()
+        for author, items in items_by_author.items()
     ]
-    return sorted(ranked, key=lambda one: (-one.score, one.author))
+    return sorted(ranked, key=lambda expert: (-expert.score, expert.author))
 
 
 def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) -> bool:
     """Tell whether the reader is a top expert, not counting the asker. `ranked` is best first."""
-    others = [one for one in ranked if one.author != asker][:ASKED]
-    return any(one.author == reader and one.score >= MIN_SHARE_OF_BEST * others[0].score for one in others)
+    others = [expert for expert in ranked if expert.author != asker][:ASKED]
+    return any(
+        expert.author == reader and expert.score >= MIN_SHARE_OF_BEST * others[0].score for expert in others
+    )
 
 
 def score_by_words(relevance: float, title_share: float) -> float:
@@ -92,19 +97,23 @@ def score_by_meaning(cosine: float, relevance: float) -> float:
     return cosine + _RELEVANCE_WEIGHT * relevance
 
 
-def covering_notes(weights: Sequence[float], having: Sequence[NDArray[np.uint32]]) -> set[int]:
+def find_covering_notes(weights: Sequence[float], notes_by_word: Sequence[NDArray[np.uint32]]) -> set[int]:
     """Pick the notes that have enough of a question's words, given each word's weight and notes.
 
     Words that no note has weigh most, so one word in common makes nobody an expert.
     """
-    notes, places, counts = np.unique(np.concatenate(having), return_inverse=True, return_counts=True)
-    cover = np.bincount(places, np.repeat(weights, [*map(len, having)])) / sum(weights)
+    notes, note_indices, counts = np.unique(
+        np.concatenate(notes_by_word), return_inverse=True, return_counts=True
+    )
+    coverage = np.bincount(note_indices, np.repeat(weights, [*map(len, notes_by_word)])) / sum(weights)
     return set(
-        notes[(counts >= min(_MIN_COVERED_WORDS, len(weights))) & (cover >= _MIN_COVERED_WEIGHT)].tolist()
+        notes[(counts >= min(_MIN_COVERED_WORDS, len(weights))) & (coverage >= _MIN_COVERED_WEIGHT)].tolist()
     )
 
 
-def near_best(scored: Iterable[tuple[_T, float]], share: float = BY_WORDS.share_of_best) -> Iterator[_T]:
+def take_near_best(
+    scored: Iterable[tuple[_T, float]], share: float = WORD_THRESHOLD.share_of_best
+) -> Iterator[_T]:
     """Yield the notes whose score is close to the first one's. `scored` is best first."""
     best = 0.0
     for note, score in scored:

@@ -26,7 +26,7 @@ _SETTLED_ANSWERS = 2
 """After this many answers in a row without a change, the top has settled."""
 _MAX_SETTLED_ANSWERS = 4
 """Upper limit of the unchanged answers in a row that are needed to stop asking."""
-_LEFT_OVER = 1
+_MAX_EXTRA_NODES = 1
 """Extra nodes that a peer may get from unspent budget. More would gain little."""
 
 
@@ -76,7 +76,11 @@ class FanOut:
 
     def start(self, candidates: Iterable[PeerCandidate], now: float) -> list[Effect]:
         """Start asking the candidates, with the local scores as a base."""
-        ordered = sorted(candidates, key=_order) if self.budget.hops > 0 and self.budget.nodes > 0 else []
+        ordered = (
+            sorted(candidates, key=_candidate_sort_key)
+            if self.budget.hops > 0 and self.budget.nodes > 0
+            else []
+        )
         self._waiting = [peer for peer in ordered if not peer.colleague]
         colleagues = [peer for peer in ordered if peer.colleague and (peer.unknown or peer.confirms)]
         del colleagues[MAX_COLLEAGUE_NODES:]
@@ -85,35 +89,35 @@ class FanOut:
         self._parts = max(1, min(len(self._waiting), self.budget.nodes))
         self._nodes = self.budget.nodes
         self._patience.begin(now)
-        return [*(AskPeer(peer.device, share) for peer in colleagues), *self._go_on(now)]
+        return [*(AskPeer(peer.device, share) for peer in colleagues), *self._advance(now)]
 
     def answered(
         self, device: DeviceId, scores: Mapping[Cid, float], now: float, *, more: bool = False
     ) -> list[Effect]:
         """Take a peer's answer, scored locally. With `more`, one part of forwarded answers may follow."""
-        asked = self._asked.get(device)
-        if asked is None or asked.state is not State.WAITED_FOR or self.finished:
+        asked_peer = self._asked.get(device)
+        if asked_peer is None or asked_peer.state is not State.WAITED_FOR or self.finished:
             return []
-        self._patience.learn(asked, now, more=more)
-        asked.parts += 1
-        if more and asked.parts < MAX_ANSWER_PARTS:
-            asked.more_until = now + FORWARDED_MS
+        self._patience.learn(asked_peer, now, more=more)
+        asked_peer.parts += 1
+        if more and asked_peer.parts < MAX_ANSWER_PARTS:
+            asked_peer.more_until = now + FORWARDED_MS
         else:
-            asked.state = State.ANSWERED
+            asked_peer.state = State.ANSWERED
             self._patience.answers += 1
-        before = self.top()
+        previous_top = self.top()
         for cid, score in scores.items():
             self.scores[cid] = max(score, self.scores.get(cid, 0.0))
             self.sources.setdefault(cid, set()).add(device)
-        changed = self.top() != before
+        changed = self.top() != previous_top
         self._changes += changed
         if changed:
             self._unchanged = 0
-        elif asked.parts == 1 and not asked.candidate.colleague:
+        elif asked_peer.parts == 1 and not asked_peer.candidate.colleague:
             # Count each peer once, so that one peer cannot end the query with several parts.
             self._unchanged += 1
         effects: list[Effect] = [TopChanged()] if changed else []
-        return effects + self._go_on(now)
+        return effects + self._advance(now)
 
     def confirm(self, unconfirmed: Collection[AuthorId]) -> None:
         """Ask for phrase confirmations only from these authors.
@@ -124,16 +128,16 @@ class FanOut:
 
     def failed(self, device: DeviceId, now: float) -> list[Effect]:
         """Note that a peer left or refused. Another may take its slot."""
-        asked = self._asked.get(device)
-        if asked is None or asked.state is not State.WAITED_FOR or self.finished:
+        asked_peer = self._asked.get(device)
+        if asked_peer is None or asked_peer.state is not State.WAITED_FOR or self.finished:
             return []
-        asked.state = State.FAILED
-        self._nodes += not asked.candidate.colleague
-        return self._go_on(now)
+        asked_peer.state = State.FAILED
+        self._nodes += not asked_peer.candidate.colleague
+        return self._advance(now)
 
     def tick(self, now: float) -> list[Effect]:
         """Handle timeouts."""
-        return [] if self.finished else self._go_on(now)
+        return [] if self.finished else self._advance(now)
 
     def stop(self) -> list[Effect]:
         """End the query, at its deadline or at the asker's wish."""
@@ -144,10 +148,10 @@ class FanOut:
 
     def wake_at(self, now: float) -> float | None:
         """Return the time of the next `tick`, or None if no answer is pending."""
-        waited_for = self._waited_for()
-        if self.finished or not waited_for:
+        pending = self._pending_peers()
+        if self.finished or not pending:
             return None
-        times = map(self._patience.overdue_at, waited_for)
+        times = map(self._patience.overdue_at, pending)
         return min((time for time in times if time > now), default=now + NOBODY_YET_MS)
 
     def top(self) -> list[Cid]:
@@ -175,31 +179,33 @@ class FanOut:
 
     def silent(self) -> list[DeviceId]:
         """Return the peers whose answers are pending, so that the caller can cancel their queries."""
-        return [asked.candidate.device for asked in self._waited_for()]
+        return [asked_peer.candidate.device for asked_peer in self._pending_peers()]
 
-    def _waited_for(self) -> list[AskedPeer]:
-        return [asked for asked in self._asked.values() if asked.state is State.WAITED_FOR]
+    def _pending_peers(self) -> list[AskedPeer]:
+        return [asked_peer for asked_peer in self._asked.values() if asked_peer.state is State.WAITED_FOR]
 
-    def _go_on(self, now: float) -> list[Effect]:
-        effects = self._ask_more(now)
-        if all(asked.candidate.silences for asked in self._waited_for()):
+    def _advance(self, now: float) -> list[Effect]:
+        effects = self._ask_more_peers(now)
+        if all(asked_peer.candidate.silences for asked_peer in self._pending_peers()):
             self.finished = True
             effects.append(Finished(complete=self.answers == self.asked))
         return effects
 
-    def _ask_more(self, now: float) -> list[Effect]:
+    def _ask_more_peers(self, now: float) -> list[Effect]:
         effects: list[Effect] = []
-        awaited = (asked for asked in self._waited_for() if not asked.candidate.silences)
+        awaited = (asked_peer for asked_peer in self._pending_peers() if not asked_peer.candidate.silences)
         on_time = sum(
-            now < self._patience.overdue_at(asked) for asked in awaited if not asked.candidate.colleague
+            now < self._patience.overdue_at(asked_peer)
+            for asked_peer in awaited
+            if not asked_peer.candidate.colleague
         )
         if self._unchanged >= _SETTLED_ANSWERS:
             self._waiting = [
-                candidate for candidate in self._waiting if self._may_be_worth_it(candidate, now)
+                candidate for candidate in self._waiting if self._is_worth_asking(candidate, now)
             ]
         for candidate in list(self._waiting):
             # No answer can make a peer with other authors needless, so it waits for no slot.
-            if self._nodes <= 0 or (on_time >= AT_ONCE and not candidate.beyond):
+            if self._nodes <= 0 or (on_time >= AT_ONCE and not candidate.knows_others):
                 continue
             self._waiting.remove(candidate)
             self._asked[candidate.device] = AskedPeer(candidate, now)
@@ -216,34 +222,38 @@ class FanOut:
         later peer may then ask one node from the unspent budget. The first peers with other authors
         always may, so that the query goes on beyond any number of peers.
         """
-        whole = self.budget.divided(self._parts)
-        enough = self._parts > AT_ONCE and len(self.scores) >= self.limit and not self._changes
-        if enough and not candidate.beyond:
-            return Budget(0, whole.bytes, 0)
-        left = max(1, min(len(self._waiting) + 1, self._nodes))
-        friends = (asked.candidate for asked in self._asked.values() if not asked.candidate.colleague)
-        is_first = candidate.beyond and sum(friend.beyond for friend in friends) <= AT_ONCE
-        share = _LEFT_OVER if is_first else min(_LEFT_OVER, self._nodes // left - 1)
-        return replace(whole, nodes=min(max(whole.nodes, share), self._nodes - 1))
+        even_share = self.budget.divided(self._parts)
+        has_enough_hits = self._parts > AT_ONCE and len(self.scores) >= self.limit and not self._changes
+        if has_enough_hits and not candidate.knows_others:
+            return Budget(0, even_share.bytes, 0)
+        peers_left = max(1, min(len(self._waiting) + 1, self._nodes))
+        friends = (
+            asked_peer.candidate for asked_peer in self._asked.values() if not asked_peer.candidate.colleague
+        )
+        is_among_first = candidate.knows_others and sum(friend.knows_others for friend in friends) <= AT_ONCE
+        extra_nodes = (
+            _MAX_EXTRA_NODES if is_among_first else min(_MAX_EXTRA_NODES, self._nodes // peers_left - 1)
+        )
+        return replace(even_share, nodes=min(max(even_share.nodes, extra_nodes), self._nodes - 1))
 
-    def _may_be_worth_it(self, candidate: PeerCandidate, now: float) -> bool:
+    def _is_worth_asking(self, candidate: PeerCandidate, now: float) -> bool:
         """Tell whether a peer may still change or confirm a top that has settled."""
         if now < self._patience.confirming_until and self._patience.may_confirm(candidate):
             return True
-        if candidate.distance is None or candidate.beyond:
+        if candidate.distance is None or candidate.knows_others:
             # They answer with other people's items, so other answers predict nothing.
             return candidate.unknown
         # Near peers hold much the same records. Each answer that changed the top suggests that more is
         # missing. While the top is not full, any missing match would enter it.
-        enough = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MAX_SETTLED_ANSWERS)
-        return candidate.unknown and not (enough and len(self.scores) >= self.limit)
+        is_settled = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MAX_SETTLED_ANSWERS)
+        return candidate.unknown and not (is_settled and len(self.scores) >= self.limit)
 
 
-def _order(candidate: PeerCandidate) -> tuple[int, float, int, int, float, bytes]:
+def _candidate_sort_key(candidate: PeerCandidate) -> tuple[int, float, int, int, float, bytes]:
     return (
         candidate.silences,
         -candidate.promise,
-        -candidate.unknown - candidate.beyond,
+        -candidate.unknown - candidate.knows_others,
         99 if candidate.distance is None else candidate.distance,
         candidate.rtt_ms or 0.0,
         candidate.device,

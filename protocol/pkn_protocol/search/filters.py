@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pkn_protocol.search.query import BadQuery, with_straight_quotes
+from pkn_protocol.search.query import BadQuery, straighten_quotes
 from pkn_protocol.values import value_class
 
 _FILTER = re.compile(r'(?<!\S)(tag|author|kind|since):(?:"([^"]*)"|(\S+))(?!\S)')
@@ -30,20 +30,27 @@ def split_filters(text: str) -> tuple[str, TypedFilters]:
 
     Raises BadFilter for two different authors, kinds or times.
     """
-    text = with_straight_quotes(text)
-    quoted = [match.span() for match in _QUOTED.finditer(text)]
-    found: dict[str, list[str]] = {"tag": [], "author": [], "kind": [], "since": []}
-    kept: list[str] = []
+    text = straighten_quotes(text)
+    quoted_spans = [match.span() for match in _QUOTED.finditer(text)]
+    values_by_filter: dict[str, list[str]] = {"tag": [], "author": [], "kind": [], "since": []}
+    text_pieces: list[str] = []
     end = 0
     for match in _FILTER.finditer(text):
-        if any(start < match.start() < stop for start, stop in quoted):
+        if any(start < match.start() < stop for start, stop in quoted_spans):
             continue
-        kept.append(text[end : match.start()])
+        text_pieces.append(text[end : match.start()])
         end = match.end()
-        found[match[1]].append(match[2] if match[2] is not None else match[3])
+        values_by_filter[match[1]].append(match[2] if match[2] is not None else match[3])
     for name in ("author", "kind", "since"):
-        if len(set(found[name])) > 1:
+        if len(set(values_by_filter[name])) > 1:
             raise BadFilter(f"a result has only one {name}: leave out all but one {name}:")
-    rest = " ".join("".join([*kept, text[end:]]).split())
-    one = {name: values[0] if values else None for name, values in found.items() if name != "tag"}
-    return rest, TypedFilters(tuple(dict.fromkeys(found["tag"])), one["author"], one["kind"], one["since"])
+    rest = " ".join("".join([*text_pieces, text[end:]]).split())
+    single_values = {
+        name: values[0] if values else None for name, values in values_by_filter.items() if name != "tag"
+    }
+    return rest, TypedFilters(
+        tuple(dict.fromkeys(values_by_filter["tag"])),
+        single_values["author"],
+        single_values["kind"],
+        single_values["since"],
+    )

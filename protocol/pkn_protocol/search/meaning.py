@@ -14,7 +14,7 @@ SURE_PLACE = 3
 share a word such as "get"."""
 MIN_COSINE = 0.4
 """For an item without any word of the query."""
-FAR_HITS = 30
+MAX_EMBEDDED_REMOTE_HITS = 30
 """Far results whose titles and excerpts the asker embeds for one question. They take about a second."""
 
 
@@ -47,9 +47,9 @@ class Blend:
         words *= self.known**2
         if cosine is None:
             return words, 0.0
-        lead = self.best_cosine - self.mean_cosine
+        spread = self.best_cosine - self.mean_cosine
         # A home of one item has no spread.
-        nearness = min(1.0, max(0.0, cosine - self.mean_cosine) / lead) if lead > 0 else 1.0
+        nearness = min(1.0, max(0.0, cosine - self.mean_cosine) / spread) if spread > 0 else 1.0
         return (1 - self.weight) * words, self.weight * self.best_words * nearness
 
 

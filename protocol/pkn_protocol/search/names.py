@@ -36,7 +36,7 @@ class Name(IntEnum):
 WEIGHTS = (2.0, 4.2, 4.6, 5.0)
 """Weight of each `Name`. A word in the text alone scores at most 2.2."""
 _MAX_TITLE_WORDS = 4
-_SHORT_TITLES = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
+_ROLE_BY_TITLE_LENGTH = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
 def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
@@ -46,32 +46,32 @@ def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
     if item.name and item.payload is not None and document_format(item.payload.type, item.name):
         # People know a document by its file name, whatever title it states.
         names.update(dict.fromkeys(whole_stems(item.name.rsplit(".", 1)[0], lang), int(Name.TAG)))
-    analysed, whole = title or both_stems(item.title, lang)
-    kind = _SHORT_TITLES.get(len(set(analysed)), Name.TITLE)
-    names.update(dict.fromkeys(whole, int(kind)))
+    base_stems, all_stems = title or both_stems(item.title, lang)
+    role = _ROLE_BY_TITLE_LENGTH.get(len(set(base_stems)), Name.TITLE)
+    names.update(dict.fromkeys(all_stems, int(role)))
     return names
 
 
-def title_key(title: str) -> int:
+def hash_title(title: str) -> int:
     """Hash a whole title, stop words included."""
     return crc32(word_hashes(title)) >> 32 - STEM_BITS
 
 
-def title_word_key(word: str) -> int:
+def hash_title_word(word: str) -> int:
     """Hash a stop word as a part of a title."""
     return stem_hash(f"title {word}")
 
 
-def title_keys(item: Item) -> dict[int, int]:
+def title_index_keys(item: Item) -> dict[int, int]:
     """Return the further name postings by which a title is found whole, and a short one by its stop words."""
     words = plain_words(item.title) if item.title.count(" ") < _MAX_TITLE_WORDS else ()
-    return dict.fromkeys((title_key(item.title), *map(title_word_key, filter(stop_languages, words))), 0)
+    return dict.fromkeys((hash_title(item.title), *map(hash_title_word, filter(stop_languages, words))), 0)
 
 
 def naming_terms(terms: Sequence[Term]) -> list[int]:
     """Return the positions of terms that can match a name. Stop words count only if all terms are such."""
-    telling = [place for place, term in enumerate(terms) if not term.is_stop_word]
-    return telling or list(range(len(terms)))
+    content_positions = [position for position, term in enumerate(terms) if not term.is_stop_word]
+    return content_positions or list(range(len(terms)))
 
 
 def best_name(stems: frozenset[int], names: Mapping[int, int]) -> int | None:
@@ -84,12 +84,12 @@ def name_score(names: Sequence[int | None], weights: Sequence[float], words: int
 
     `names` and `weights` have an entry for each query term. `words` counts the distinct terms.
     """
-    whole = sum(weights)
-    found = sum(weight for name, weight in zip(names, weights, strict=True) if name is not None)
-    if words > MAX_QUERY_WORDS or not found:
+    total_weight = sum(weights)
+    matched_weight = sum(weight for name, weight in zip(names, weights, strict=True) if name is not None)
+    if words > MAX_QUERY_WORDS or not matched_weight:
         return 0.0
-    best = max(name for name in names if name is not None)
-    return float(WEIGHTS[best] * whole * (found / whole) ** (2 * words - 1))
+    best_role = max(name for name in names if name is not None)
+    return float(WEIGHTS[best_role] * total_weight * (matched_weight / total_weight) ** (2 * words - 1))
 
 
 add_aliases(globals())

@@ -34,7 +34,7 @@ PERSONAL = frozenset(Reason) - {Reason.PUBLISHED, Reason.FEED, Reason.MATCH}
 """The reasons that the inbox counts."""
 REMARKS = frozenset({"comment", "rating", "share"})
 """The kinds of remarks that may be news."""
-_PLACE = {reason: place for place, reason in enumerate(Reason)}
+_DISPLAY_ORDER = {reason: place for place, reason in enumerate(Reason)}
 
 
 @value_class
@@ -89,8 +89,8 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
     return Reason.PUBLISHED if arrival.trusted else None
 
 
-_SEQ = attrgetter("seq")
-Group: TypeAlias = tuple[Reason, str, str, object]
+_GET_SEQ = attrgetter("seq")
+BundleKey: TypeAlias = tuple[Reason, str, str, object]
 """The key of the pieces that may share a line: reason, remark, event, and a person or the like."""
 
 
@@ -146,54 +146,58 @@ def lines_of(
     """
     if not pieces:
         return NewsDigest((), 0, 0)
-    lines = _bundled(pieces, bundle_above)
+    lines = _bundle_pieces(pieces, bundle_above)
     if len(lines) > limit and bundle_above is not None:
-        lines = _bundled(pieces, 1)
+        lines = _bundle_pieces(pieces, 1)
     lines.sort(key=lambda line: line.first)
-    shown, waiting = lines[:limit], lines[limit:]
-    last = max(map(_SEQ, pieces))
-    upto = waiting[0].first - 1 if waiting else last
-    shown.sort(key=_order)
-    return NewsDigest(tuple(shown), len(waiting), upto)
+    shown_lines, waiting_lines = lines[:limit], lines[limit:]
+    last_seq = max(map(_GET_SEQ, pieces))
+    upto = waiting_lines[0].first - 1 if waiting_lines else last_seq
+    shown_lines.sort(key=_line_sort_key)
+    return NewsDigest(tuple(shown_lines), len(waiting_lines), upto)
 
 
-def _order(line: Line) -> tuple[int, bool, int, int]:
+def _line_sort_key(line: Line) -> tuple[int, bool, int, int]:
     newest = line.newest
-    return _PLACE[newest.reason], newest.remark == "rating", -newest.time, -newest.seq
+    return _DISPLAY_ORDER[newest.reason], newest.remark == "rating", -newest.time, -newest.seq
 
 
-def count_lines(sizes: Mapping[Group, int]) -> int:
+def count_lines(sizes: Mapping[BundleKey, int]) -> int:
     """Count the lines that `lines_of` makes without a limit, from the number of pieces in each group."""
-    return sum(1 if size > _most_apart(group, BUNDLE_ABOVE) else size for group, size in sizes.items())
+    return sum(
+        1 if size > _max_separate_lines(group, BUNDLE_ABOVE) else size for group, size in sizes.items()
+    )
 
 
-def grouped(pieces: Iterable[NewsPiece]) -> dict[Group, list[NewsPiece]]:
-    groups: dict[Group, list[NewsPiece]] = defaultdict(list)
+def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]]:
+    groups: dict[BundleKey, list[NewsPiece]] = defaultdict(list)
     # An enum's members are slow to look up.
     match, feed, published = Reason.MATCH, Reason.FEED, Reason.PUBLISHED
     for piece in pieces:
         reason = piece.reason
         # Group by the first matching question, since there may be many combinations.
-        about: object = piece.watches[:1] if reason is match else piece.author
+        subject: object = piece.watches[:1] if reason is match else piece.author
         if piece.remark == "rating":
-            about = piece.item
+            subject = piece.item
         elif reason is feed:
-            about = piece.feed
+            subject = piece.feed
         elif reason is published:
-            about = piece.author, piece.changed
-        groups[reason, piece.remark, piece.event, about].append(piece)
+            subject = piece.author, piece.changed
+        groups[reason, piece.remark, piece.event, subject].append(piece)
     return groups
 
 
-def _most_apart(group: Group, above: int) -> int:
-    return 1 if group[1] == "rating" else above
+def _max_separate_lines(group: BundleKey, bundle_above: int) -> int:
+    return 1 if group[1] == "rating" else bundle_above
 
 
-def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
+def _bundle_pieces(pieces: Iterable[NewsPiece], bundle_above: int | None) -> list[Line]:
     lines: list[Line] = []
-    for key, group in grouped(pieces).items():
-        if above is not None and len(group) > _most_apart(key, above):
-            lines.append(Line(max(group, key=attrgetter("time", "seq")), len(group), min(map(_SEQ, group))))
+    for key, group in group_pieces(pieces).items():
+        if bundle_above is not None and len(group) > _max_separate_lines(key, bundle_above):
+            lines.append(
+                Line(max(group, key=attrgetter("time", "seq")), len(group), min(map(_GET_SEQ, group)))
+            )
         else:
             lines += [Line(piece, 1, piece.seq) for piece in group]
     return lines

@@ -18,14 +18,14 @@ from pkn_protocol.values import value_class
 PASSAGE_CHARS = 240
 READ_CHARS = 200_000
 """Only this much of a text is searched for passages."""
-_LEAD_CHARS = 60
+_MAX_LEAD_IN_CHARS = 60
 """Most characters before the first mark. A sentence start shortens the lead."""
-_SIDE_BY_SIDE = 2
+_MAX_PHRASE_GAP_CHARS = 2
 """Marked words at most this many characters apart count as a phrase."""
 _TOKEN = re.compile(r"\S+")
 _MAX_PATTERN_TOKENS = 64
 """Distinct tokens that are searched one by one. For more, one pass over all tokens of the text is quicker."""
-_REMEMBERED_CHARS = 32
+_MAX_CACHED_TOKEN_CHARS = 32
 """Tokens up to this length are cached, since the texts of one answer share them."""
 _SPACE = re.compile(r"\s")
 _OTHER_SPACE = re.compile(r"[^\S ]")
@@ -70,38 +70,38 @@ def best_passage(
             matching = {*matching, *tokens_with(text.rsplit(maxsplit=1)[-1:], lang, query.stems)}
     if matching is None:
         matching = tokens_with(set(text.split()), lang, query.stems)
-    hits = _hits(text, lang, query, matching)
+    hits = _find_hits(text, lang, query, matching)
     if not hits:
         return None
-    begin = _begin(text, _best_start(hits, weights))
-    end = _word_end(text, begin, min(len(text), begin + PASSAGE_CHARS))
-    inside = [(start - begin, stop - begin) for start, stop, _ in hits if begin <= start and stop <= end]
-    return Passage(_one_line(text[begin:end]), begin, tuple(_merged(inside)))
+    begin = _passage_start(text, _best_window_start(hits, weights))
+    end = _passage_end(text, begin, min(len(text), begin + PASSAGE_CHARS))
+    marks = [(start - begin, stop - begin) for start, stop, _ in hits if begin <= start and stop <= end]
+    return Passage(_to_one_line(text[begin:end]), begin, tuple(_merge_marks(marks)))
 
 
-def _hits(text: str, lang: str, query: Query, matching: Collection[str]) -> list[_Hit]:
-    numbers = query.term_numbers
+def _find_hits(text: str, lang: str, query: Query, matching_tokens: Collection[str]) -> list[_Hit]:
+    term_by_stem = query.term_index_by_stem
     # Texts repeat themselves: each distinct token is read once.
-    within = {
+    hits_by_token = {
         token: [
-            (word.start, word.end, found[0])
-            for word in (_words_in if len(token) <= _REMEMBERED_CHARS else whole_words)(
+            (word.start, word.end, term_numbers[0])
+            for word in (_cached_words if len(token) <= _MAX_CACHED_TOKEN_CHARS else whole_words)(
                 token, lang, query.stems
             )
-            if (found := [numbers[stem] for stem in word.stems if stem in numbers])
+            if (term_numbers := [term_by_stem[stem] for stem in word.stems if stem in term_by_stem])
         ]
-        for token in matching
+        for token in matching_tokens
     }
     return [
-        (place + start, place + end, number)
-        for place, token in sorted(_occurrences(text, within))
-        for start, end, number in within[token]
+        (offset + start, offset + end, term_number)
+        for offset, token in sorted(_occurrences(text, hits_by_token))
+        for start, end, term_number in hits_by_token[token]
     ]
 
 
 @word_cache(maxsize=64)
-def _words_in(token: str, lang: str, wanted: frozenset[int]) -> tuple[Word, ...]:
-    return tuple(whole_words(token, lang, wanted))
+def _cached_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, ...]:
+    return tuple(whole_words(token, lang, stems))
 
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
@@ -118,56 +118,60 @@ def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]
                 yield start - 1, token
 
 
-def _best_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
+def _best_window_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
     """Return the position of the best window's first word, using a sliding window."""
-    room = PASSAGE_CHARS - _LEAD_CHARS
+    window_chars = PASSAGE_CHARS - _MAX_LEAD_IN_CHARS
     # Count adjacent pairs of different terms up to each word. Bigrams of one run overlap.
     pairs = (
-        one != other and start - end <= _SIDE_BY_SIDE for (_, end, one), (start, _, other) in pairwise(hits)
+        left_term != right_term and start - end <= _MAX_PHRASE_GAP_CHARS
+        for (_, end, left_term), (start, _, right_term) in pairwise(hits)
     )
-    beside = list(accumulate(pairs, initial=0))
-    best, best_value = 0, (-1.0, -1)
-    seen: dict[int, int] = {}
+    adjacent_counts = list(accumulate(pairs, initial=0))
+    best_start, best_score = 0, (-1.0, -1)
+    last_hit_by_term: dict[int, int] = {}
     stop = 0
-    for place, (start, _, number) in enumerate(hits):
-        while stop < len(hits) and (stop == place or hits[stop][1] <= start + room):
-            seen[hits[stop][2]] = stop
+    for index, (start, _, term_number) in enumerate(hits):
+        while stop < len(hits) and (stop == index or hits[stop][1] <= start + window_chars):
+            last_hit_by_term[hits[stop][2]] = stop
             stop += 1
         # With fsum the order of the terms does not change the last bit.
-        value = (fsum(map(weights.__getitem__, seen)), beside[stop - 1] - beside[place])
-        if value > best_value:
-            best, best_value = start, value
-        if seen[number] == place:
-            del seen[number]
-    return best
+        score = (
+            fsum(map(weights.__getitem__, last_hit_by_term)),
+            adjacent_counts[stop - 1] - adjacent_counts[index],
+        )
+        if score > best_score:
+            best_start, best_score = start, score
+        if last_hit_by_term[term_number] == index:
+            del last_hit_by_term[term_number]
+    return best_start
 
 
-def _begin(text: str, first: int) -> int:
-    """Return a sentence or word boundary before `first`, as the start of the passage."""
+def _passage_start(text: str, first_mark: int) -> int:
+    """Return a sentence or word boundary before `first_mark`, as the start of the passage."""
     if len(text) <= PASSAGE_CHARS:
         return 0
-    earliest = max(0, first - _LEAD_CHARS)
+    earliest = max(0, first_mark - _MAX_LEAD_IN_CHARS)
     if earliest == 0:
         return 0
-    ends = [match.end() for match in _SENTENCE_END.finditer(text, earliest, first)]
-    if ends:
-        return ends[-1]
+    sentence_ends = [match.end() for match in _SENTENCE_END.finditer(text, earliest, first_mark)]
+    if sentence_ends:
+        return sentence_ends[-1]
     # Near the end of the text there is room for a longer lead.
     earliest = min(earliest, len(text) - PASSAGE_CHARS)
-    space = _SPACE.search(text, earliest, min(first, earliest + 20))
+    space = _SPACE.search(text, earliest, min(first_mark, earliest + 20))
     return space.end() if space else earliest
 
 
-def _word_end(text: str, begin: int, place: int) -> int:
-    if place >= len(text):
+def _passage_end(text: str, begin: int, max_end: int) -> int:
+    if max_end >= len(text):
         return len(text)
-    for end in range(place, max(begin + 1, place - 20), -1):
+    for end in range(max_end, max(begin + 1, max_end - 20), -1):
         if text[end].isspace():
             return end
-    return place
+    return max_end
 
 
-def _merged(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
+def _merge_marks(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
     """Merge overlapping marks, such as bigrams."""
     begin, end = -1, -1
     for start, stop in marks:
@@ -181,6 +185,6 @@ def _merged(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
         yield begin, end
 
 
-def _one_line(text: str) -> str:
+def _to_one_line(text: str) -> str:
     # Keep the length, so that the marks keep their positions.
     return _OTHER_SPACE.sub(" ", text)

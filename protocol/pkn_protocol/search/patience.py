@@ -26,9 +26,9 @@ _RTT_FACTOR = 4.0
 """Timeout in round trips, until an answer shows how long the work takes."""
 _SLOWEST_FACTOR = 1.15
 """Margin over the expected time for a peer that may have new records."""
-_NEWS_TRIPS = 2.0
+_NEW_RECORD_ROUND_TRIPS = 2.0
 """A new record takes two round trips, one for the answer and one to fetch it."""
-_LAST_FACTOR = 2.0
+_GIVE_UP_FACTOR = 2.0
 """Factor on an overdue peer's timeout while answers still change the top."""
 
 
@@ -42,7 +42,7 @@ class PeerCandidate:
     - `silences`: recent queries that it left unanswered. With any, it is asked but not awaited.
     - `confirms`: it probably has texts needed to confirm phrases.
     - `slow`: its last confirmation delayed a query.
-    - `beyond`: it knows authors beyond the asker's horizon, of whom summaries say nothing.
+    - `knows_others`: it knows authors beyond the asker's horizon, of whom summaries say nothing.
     - `colleague`: it is asked only as a member of a team.
     """
 
@@ -55,7 +55,7 @@ class PeerCandidate:
     silences: int = 0
     confirms: bool = False
     slow: bool = False
-    beyond: bool = False
+    knows_others: bool = False
     colleague: bool = False
 
 
@@ -100,15 +100,15 @@ class Patience:
         """Note a part of an answer. Only one-part answers update the expected time."""
         if asked.parts:
             return
-        took, peer = now - asked.since, asked.candidate
-        late = now > self.overdue_at(asked)
+        duration, peer = now - asked.since, asked.candidate
+        is_late = now > self.overdue_at(asked)
         if peer.confirms:
-            self.slow[peer.device] = late and (self.may_confirm(peer) or took > SLOW_TO_CONFIRM_MS)
+            self.slow[peer.device] = is_late and (self.may_confirm(peer) or duration > SLOW_TO_CONFIRM_MS)
         # A late peer that confirms phrases was reading texts, so its time is not typical.
-        if more or (late and peer.confirms):
+        if more or (is_late and peer.confirms):
             return
-        self._slowest = max(self._slowest, took)
-        self._took.append((took, peer.rtt_ms or 0.0))
+        self._slowest = max(self._slowest, duration)
+        self._took.append((duration, peer.rtt_ms or 0.0))
 
     def may_confirm(self, candidate: PeerCandidate) -> bool:
         """Tell whether a peer can confirm phrases that are still unconfirmed."""
@@ -116,37 +116,39 @@ class Patience:
 
     def due(self, asked: AskedPeer) -> float:
         """Return a peer's deadline, including time to confirm phrases."""
-        return max(self.overdue_at(asked), self._confirming_end(asked))
+        return max(self.overdue_at(asked), self._confirmation_deadline(asked))
 
-    def _confirming_end(self, asked: AskedPeer) -> float:
+    def _confirmation_deadline(self, asked_peer: AskedPeer) -> float:
         """Return a peer's deadline for confirming phrases, or 0 if it has none."""
-        peer = asked.candidate
-        waited_for = self.may_confirm(peer) and not (peer.silences or peer.slow or asked.parts)
-        return self.confirming_until if waited_for else 0.0
+        peer = asked_peer.candidate
+        is_awaited = self.may_confirm(peer) and not (peer.silences or peer.slow or asked_peer.parts)
+        return self.confirming_until if is_awaited else 0.0
 
     def overdue_at(self, asked: AskedPeer) -> float:
         """Return a peer's deadline without time to confirm phrases."""
         peer = asked.candidate
         if peer.silences:
             # A recently silent peer gets only as long as others took.
-            patience = self._slowest if self.answers else MIN_TIMEOUT_MS
+            timeout = self._slowest if self.answers else MIN_TIMEOUT_MS
         elif not self.answers:
-            patience = max(MIN_TIMEOUT_MS, _RTT_FACTOR * self._rtt(peer))
+            timeout = max(MIN_TIMEOUT_MS, _RTT_FACTOR * self._estimate_rtt(peer))
         elif peer.unknown:
-            patience = max(MIN_TIMEOUT_MS, _SLOWEST_FACTOR * self._explained(peer, _NEWS_TRIPS))
+            timeout = max(
+                MIN_TIMEOUT_MS, _SLOWEST_FACTOR * self._estimate_answer_time(peer, _NEW_RECORD_ROUND_TRIPS)
+            )
         else:
-            patience = max(MIN_TIMEOUT_MS, self._explained(peer, 1.0))
-        return max(asked.since + patience, asked.more_until)
+            timeout = max(MIN_TIMEOUT_MS, self._estimate_answer_time(peer, 1.0))
+        return max(asked.since + timeout, asked.more_until)
 
-    def _explained(self, peer: PeerCandidate, trips: float) -> float:
-        """Estimate a peer's answer time as `trips` round trips plus the longest work seen.
+    def _estimate_answer_time(self, peer: PeerCandidate, round_trips: float) -> float:
+        """Estimate a peer's answer time as `round_trips` round trips plus the longest work seen.
 
         The slowest answer so far is the minimum.
         """
-        work = max((took - trips * rtt for took, rtt in self._took), default=0.0)
-        return max(self._slowest, trips * self._rtt(peer) + max(0.0, work))
+        work_ms = max((duration - round_trips * rtt for duration, rtt in self._took), default=0.0)
+        return max(self._slowest, round_trips * self._estimate_rtt(peer) + max(0.0, work_ms))
 
-    def _rtt(self, peer: PeerCandidate) -> float:
+    def _estimate_rtt(self, peer: PeerCandidate) -> float:
         if peer.rtt_ms is not None:
             return peer.rtt_ms
         # Estimate it from other answers, which took a round trip plus the work.
@@ -160,8 +162,8 @@ class Patience:
             return max(asked.since for asked in waited_for) + NOBODY_YET_MS
         return max(
             max(
-                asked.since + _LAST_FACTOR * (self.overdue_at(asked) - asked.since),
-                self._confirming_end(asked),
+                asked.since + _GIVE_UP_FACTOR * (self.overdue_at(asked) - asked.since),
+                self._confirmation_deadline(asked),
             )
             for asked in waited_for
         )

@@ -28,11 +28,11 @@ _MAX_SENT_WORD_BYTES = 256
 
 _MIN_STOP_WORDS = 2
 """A single stop word may be intended, or belong to another language."""
-_PARTICLES = frozenset("がでとにのはへもやを")
+_JAPANESE_PARTICLES = frozenset("がでとにのはへもやを")
 _QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
-_EXCLUDING = re.compile(r"-(?![\d.,]*\d(?!\w))[^\s>-]")
+_EXCLUSION_DASH = re.compile(r"-(?![\d.,]*\d(?!\w))[^\s>-]")
 """Two dashes begin an option, and a dash before a number is its sign."""
-_HIRAGANA = ("\u3041", "\u309f")
+_HIRAGANA_RANGE = ("\u3041", "\u309f")
 
 
 class BadQuery(ValueError):
@@ -75,7 +75,7 @@ class Query:
     """A parsed query, with its `text` as typed.
 
     `terms` are scored and include the words of phrases. `phrases` are sequences of normal words that must
-    occur. `excluded` and `excluded_phrases` must not occur. `other_words` gave the terms further stems:
+    occur. `excluded` and `excluded_phrases` must not occur. `expansion_words` gave the terms further stems:
     completions, corrections and compounds.
     """
 
@@ -84,7 +84,7 @@ class Query:
     phrases: tuple[tuple[str, ...], ...] = ()
     excluded: tuple[Term, ...] = ()
     excluded_phrases: tuple[tuple[str, ...], ...] = ()
-    other_words: tuple[str, ...] = ()
+    expansion_words: tuple[str, ...] = ()
 
     @cached_property
     def words(self) -> tuple[str, ...]:
@@ -92,7 +92,7 @@ class Query:
         return tuple(plain_words(self.text))
 
     @cached_property
-    def telling(self) -> tuple[Term, ...]:
+    def content_terms(self) -> tuple[Term, ...]:
         """The terms that are no stop words."""
         return tuple(term for term in self.terms if not term.is_stop_word)
 
@@ -112,24 +112,24 @@ class Query:
         return self.stems.union(*self.heading_keys)
 
     @cached_property
-    def columns(self) -> Mapping[int, Sequence[int]]:
+    def columns_by_key(self) -> Mapping[int, Sequence[int]]:
         """The positions of each key among the terms, which are followed by the `heading_keys`."""
-        found: dict[int, list[int]] = {}
-        for at, keys in enumerate((*(term.stems for term in self.terms), *self.heading_keys)):
+        columns: dict[int, list[int]] = {}
+        for column, keys in enumerate((*(term.stems for term in self.terms), *self.heading_keys)):
             for key in keys:
-                found.setdefault(key, []).append(at)
-        return found
+                columns.setdefault(key, []).append(column)
+        return columns
 
     @cached_property
-    def term_numbers(self) -> Mapping[int, int]:
+    def term_index_by_stem(self) -> Mapping[int, int]:
         """The position of the first term with each stem."""
         return {stem: number for number, term in reversed([*enumerate(self.terms)]) for stem in term.stems}
 
     @property
     def quoted(self) -> tuple[Term, ...]:
         """The terms of phrases. Summaries can test only these, not their order."""
-        wanted = {word for phrase in self.phrases for word in phrase}
-        return tuple(term for term in self.terms if term.word in wanted and term.stems - term.local)
+        phrase_words = {word for phrase in self.phrases for word in phrase}
+        return tuple(term for term in self.terms if term.word in phrase_words and term.stems - term.local)
 
     @property
     def unquoted(self) -> tuple[Term, ...]:
@@ -139,12 +139,12 @@ class Query:
     def also_matching(self, stems: Mapping[str, frozenset[int]], words: Collection[str] = ()) -> Query:
         """Give some words further stems, which are local. They are those of `words`."""
         terms = tuple(
-            Term(term.word, term.stems | more, term.local | (more - term.stems))
-            if (more := stems.get(term.word))
+            Term(term.word, term.stems | extra_stems, term.local | (extra_stems - term.stems))
+            if (extra_stems := stems.get(term.word))
             else term
             for term in self.terms
         )
-        return replace(self, terms=terms, other_words=(*self.other_words, *words))
+        return replace(self, terms=terms, expansion_words=(*self.expansion_words, *words))
 
     def required_in(self, lang: str) -> tuple[Term, ...]:
         """Return the quoted terms that a sketch in this language must have, which excludes stop words."""
@@ -172,83 +172,93 @@ def parse_query(
         raise QueryTooLong(
             f"the query has {len(text)} characters; the maximum is {MAX_QUERY_CHARS}: use fewer words"
         )
-    plain: list[AskedWord] = []
+    included: list[AskedWord] = []
     excluded: list[AskedWord] = []
     phrases: list[tuple[str, ...]] = []
     excluded_phrases: list[tuple[str, ...]] = []
-    spelt: list[str] = []
-    for part, quoted, out in _parts(text):
+    included_parts: list[str] = []
+    for part, quoted, is_excluded in _split_query(text):
         words = asked_words(part)
         if not words:
             continue
         # Phrases consist of whole words, not prefixes.
         quoted = quoted and not any(word.is_beginning for word in words)
         phrase = tuple(plain_words(part)) if quoted else ()
-        if out and len(phrase) > 1:
+        if is_excluded and len(phrase) > 1:
             excluded_phrases.append(phrase)
-        elif out:
+        elif is_excluded:
             excluded += words
         else:
-            plain += words
-            spelt.append(part)
+            included += words
+            included_parts.append(part)
             if quoted:
                 phrases.append(phrase)
-    stop = STOP_WORDS.get(guess_language(" ".join(spelt), ""), frozenset())
-    plain = _with_meant_names(plain, text)
-    telling = [word for word in plain if word.word not in stop or word.word.upper() in word.names] or plain
-    if len(plain) - len(telling) < _MIN_STOP_WORDS:
-        telling = plain
-    known = {primary(lang) for lang in langs}
-    without = _terms(list(dict.fromkeys(excluded)), known, beginning_with, excluded=True)
-    if len(without) + sum(map(len, excluded_phrases)) > MAX_QUERY_TERMS:
+    stop_words = STOP_WORDS.get(guess_language(" ".join(included_parts), ""), frozenset())
+    included = _disambiguate_names(included, text)
+    content_words = [
+        word for word in included if word.word not in stop_words or word.word.upper() in word.names
+    ] or included
+    if len(included) - len(content_words) < _MIN_STOP_WORDS:
+        content_words = included
+    primary_langs = {primary(lang) for lang in langs}
+    excluded_terms = _build_terms(list(dict.fromkeys(excluded)), primary_langs, beginning_with, excluded=True)
+    if len(excluded_terms) + sum(map(len, excluded_phrases)) > MAX_QUERY_TERMS:
         raise TooManyTerms(f"more than {MAX_QUERY_TERMS} words to leave out: use fewer")
-    terms = _terms(telling, known, beginning_with)
+    terms = _build_terms(content_words, primary_langs, beginning_with)
     if len(terms) > MAX_SENT_TERMS:
         # Repetition is emphasis in a short query, but noise in a long one.
-        terms = _terms(list(dict.fromkeys(telling)), known, beginning_with)[:MAX_QUERY_TERMS]
+        terms = _build_terms(list(dict.fromkeys(content_words)), primary_langs, beginning_with)[
+            :MAX_QUERY_TERMS
+        ]
     if not terms:
         raise EmptyQuery("there is no word to look for: type at least one")
-    return Query(text, terms, tuple(dict.fromkeys(phrases)), without, tuple(dict.fromkeys(excluded_phrases)))
+    return Query(
+        text, terms, tuple(dict.fromkeys(phrases)), excluded_terms, tuple(dict.fromkeys(excluded_phrases))
+    )
 
 
-def _with_meant_names(words: list[AskedWord], text: str) -> list[AskedWord]:
+def _disambiguate_names(words: list[AskedWord], text: str) -> list[AskedWord]:
     """Take a lone `will` for a name, but not the verb of "Will I …", nor words of a sentence in capitals."""
     if len(words) == 1:
         [word] = words
         return [word._replace(names=(*word.names, word.word.upper()))] if stop_languages(word.word) else words
     is_question = len(words) > 2 and text[:2].istitle() and stop_languages(words[1].word)
-    count = len(words) if len(words) > 2 and text.isupper() else int(bool(is_question))
+    leading_words = len(words) if len(words) > 2 and text.isupper() else int(bool(is_question))
     return [
         word._replace(names=())
-        if at < count and word.names == (word.word.upper(),) and not word.exact
+        if index < leading_words and word.names == (word.word.upper(),) and not word.exact
         else word
-        for at, word in enumerate(words)
+        for index, word in enumerate(words)
     ]
 
 
-def with_straight_quotes(text: str) -> str:
+def straighten_quotes(text: str) -> str:
     """Replace the pairs of quotation marks that phones and word processors write."""
     return text if text.isascii() else _QUOTED.sub(lambda pair: f'"{pair[0][1:-1]}"', text)
 
 
 def excluded_parts(text: str) -> tuple[str, ...]:
     """List the words and phrases that a query excludes, as typed."""
-    return tuple(dict.fromkeys(part for part, _, out in _parts(text) if out and plain_words(part)))
+    return tuple(
+        dict.fromkeys(
+            part for part, _, is_excluded in _split_query(text) if is_excluded and plain_words(part)
+        )
+    )
 
 
 def without_phrases(text: str) -> str:
     """Take the quotes off a query's phrases. Excluded ones keep theirs."""
     return " ".join(
         (f'-"{part}"' if quoted else f"-{part}")
-        if out
+        if is_excluded
         else " ".join(word.lstrip("-") for word in part.split())
-        for part, quoted, out in _parts(text)
+        for part, quoted, is_excluded in _split_query(text)
     )
 
 
 def wanted_text(text: str) -> str:
     """Return a query without its exclusions and quotes."""
-    return " ".join(part for part, _, out in _parts(text) if not out)
+    return " ".join(part for part, _, is_excluded in _split_query(text) if not is_excluded)
 
 
 def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] | None:
@@ -256,23 +266,31 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
 
     It keeps the most distinctive terms within the limits of SPEC, Search, and drops local stems.
     """
-    excluded = tuple(sent for term in query.excluded if (sent := _sent(term)) is not None)[:MAX_SENT_TERMS]
-    phrases = [_sent_phrase(phrase) for phrase in query.phrases]
-    excluded_phrases = [_sent_phrase(phrase) for phrase in query.excluded_phrases]
+    excluded = tuple(
+        sent_term for term in query.excluded if (sent_term := _term_for_peers(term)) is not None
+    )[:MAX_SENT_TERMS]
+    phrases = [_phrase_for_peers(phrase) for phrase in query.phrases]
+    excluded_phrases = [_phrase_for_peers(phrase) for phrase in query.excluded_phrases]
     room = MAX_SENT_TERMS - len(excluded)
-    kept_out: list[tuple[str, ...]] = []
+    sent_exclusions: list[tuple[str, ...]] = []
     for phrase in filter(None, excluded_phrases):
         if len(phrase) < room:
-            kept_out.append(phrase)
+            sent_exclusions.append(phrase)
             room -= len(phrase)
     weights = statistics.weights()
-    known = {place: sent for place, term in enumerate(query.terms) if (sent := _sent(term)) is not None}
-    quoted = {word for phrase in query.phrases for word in phrase}
-    chosen = sorted(known, key=lambda at: (query.terms[at].word not in quoted, -weights[at]))[: max(room, 1)]
-    terms = {at: known[at] for at in sorted(chosen)}
+    sendable = {
+        index: sent_term
+        for index, term in enumerate(query.terms)
+        if (sent_term := _term_for_peers(term)) is not None
+    }
+    phrase_words = {word for phrase in query.phrases for word in phrase}
+    chosen = sorted(
+        sendable, key=lambda index: (query.terms[index].word not in phrase_words, -weights[index])
+    )[: max(room, 1)]
+    terms = {index: sendable[index] for index in sorted(chosen)}
     words = dict.fromkeys(term.word for term in terms.values())
-    unsent = {term.word for term in known.values()} - words.keys()
-    found = Query(
+    unsent = {term.word for term in sendable.values()} - words.keys()
+    sent_query = Query(
         query.text if len(query.text) <= MAX_SENT_CHARS else " ".join(words)[:MAX_SENT_CHARS],
         tuple(terms.values()),
         # A phrase with unsent terms would match nothing. Its stop words need not be terms.
@@ -280,16 +298,16 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
             phrase for phrase in phrases if 0 < len(phrase) <= MAX_SENT_TERMS and unsent.isdisjoint(phrase)
         )[:MAX_SENT_TERMS],
         excluded,
-        tuple(kept_out),
+        tuple(sent_exclusions),
     )
-    frequencies = tuple(statistics.frequencies[at] for at in terms)
-    return (found, replace(statistics, frequencies=frequencies)) if terms else None
+    frequencies = tuple(statistics.frequencies[index] for index in terms)
+    return (sent_query, replace(statistics, frequencies=frequencies)) if terms else None
 
 
-def received_text(query: Query) -> str:
+def rebuild_query_text(query: Query) -> str:
     """Return a peer's query as typed. One that was too long has its phrases and exclusions beside `text`."""
     text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MAX_SENT_CHARS]
-    if any(quoted or out for _, quoted, out in _parts(text)):
+    if any(quoted or is_excluded for _, quoted, is_excluded in _split_query(text)):
         return text
     rules = [
         *(("", phrase) for phrase in query.phrases),
@@ -302,41 +320,41 @@ def received_text(query: Query) -> str:
     return text
 
 
-def _sent(term: Term) -> Term | None:
+def _term_for_peers(term: Term) -> Term | None:
     """Return a term without local stems, or None if it has no others."""
     stems = term.stems - term.local
-    words = normal_words(_clipped(term.word)) if stems else ()
+    words = normal_words(_clip_word(term.word)) if stems else ()
     return Term(words[0], stems) if words else None
 
 
-def _sent_phrase(phrase: Sequence[str]) -> tuple[str, ...]:
-    return tuple(normal for word in phrase for normal in normal_words(_clipped(word)))
+def _phrase_for_peers(phrase: Sequence[str]) -> tuple[str, ...]:
+    return tuple(normal for word in phrase for normal in normal_words(_clip_word(word)))
 
 
-def _clipped(word: str) -> str:
+def _clip_word(word: str) -> str:
     # Only scripts without spaces have words this long.
     return word.encode()[:_MAX_SENT_WORD_BYTES].decode(errors="ignore")
 
 
-def _parts(text: str) -> Iterator[tuple[str, bool, bool]]:
+def _split_query(text: str) -> Iterator[tuple[str, bool, bool]]:
     """Yield (words, is quoted, is excluded) in order."""
-    text, place = with_straight_quotes(text), 0
-    while place < len(text):
-        if text[place].isspace():
-            place += 1
+    text, position = straighten_quotes(text), 0
+    while position < len(text):
+        if text[position].isspace():
+            position += 1
             continue
-        out = _EXCLUDING.match(text, place) is not None
-        if out:
-            place += 1
-        if text[place] == '"' and (end := text.find('"', place + 1)) > 0:
-            yield text[place + 1 : end], True, out
-            place = end + 1
+        is_excluded = _EXCLUSION_DASH.match(text, position) is not None
+        if is_excluded:
+            position += 1
+        if text[position] == '"' and (end := text.find('"', position + 1)) > 0:
+            yield text[position + 1 : end], True, is_excluded
+            position = end + 1
             continue
-        end = place
+        end = position
         while end < len(text) and not text[end].isspace():
             end += 1
-        yield text[place:end], False, out
-        place = end
+        yield text[position:end], False, is_excluded
+        position = end
 
 
 def _joins_words(bigram: str) -> bool:
@@ -345,43 +363,45 @@ def _joins_words(bigram: str) -> bool:
     Such pairs carry only grammar, yet are rare enough to outweigh the words.
     """
     return len(bigram) == 2 and any(
-        one in _PARTICLES and not _HIRAGANA[0] <= other <= _HIRAGANA[1]
-        for one, other in ((bigram[0], bigram[1]), (bigram[1], bigram[0]))
+        char in _JAPANESE_PARTICLES and not _HIRAGANA_RANGE[0] <= neighbour <= _HIRAGANA_RANGE[1]
+        for char, neighbour in ((bigram[0], bigram[1]), (bigram[1], bigram[0]))
     )
 
 
-def _terms(
+def _build_terms(
     words: Sequence[AskedWord],
     langs: Collection[str],
-    beginning_with: Callable[[str], Collection[int]] | None,
+    stems_for_prefix: Callable[[str], Collection[int]] | None,
     *,
     excluded: bool = False,
 ) -> tuple[Term, ...]:
     """Return the terms of words in order. A repeated word counts twice."""
-    found: list[Term] = []
+    terms: list[Term] = []
     # Languages without a stemmer match the unchanged word.
-    spoken = (*sorted(STEMMERS.keys() & langs), "")
+    stemming_langs = (*sorted(STEMMERS.keys() & langs), "")
     stemmers = [LocalStemmer(lang) for lang in LOCAL_STEMMERS.keys() & langs]
     for word in words:
-        by_lang = [analyse(word.analysed, lang) for lang in spoken]
-        others = {stem for form in word.forms for lang in spoken for stem in analyse(form, lang)}
-        others.update(map(stem_hash, word.names))
-        others.update(stem for one in stemmers for stem in one.asked_by(word.word))
-        if word.is_beginning and beginning_with is not None:
-            others.update(beginning_with(word.word))
+        stems_by_lang = [analyse(word.analysed, lang) for lang in stemming_langs]
+        extra_stems = {stem for form in word.forms for lang in stemming_langs for stem in analyse(form, lang)}
+        extra_stems.update(map(stem_hash, word.names))
+        extra_stems.update(stem for stemmer in stemmers for stem in stemmer.asked_by(word.word))
+        if word.is_beginning and stems_for_prefix is not None:
+            extra_stems.update(stems_for_prefix(word.word))
         # In a script without spaces each bigram is a term. Other words are one term.
-        places = range(max(map(len, by_lang)))
-        telling = [place for place in places if not _joins_words(word.analysed[place : place + 2])]
-        for place in telling if len(places) > 1 and telling else places:
-            stems = frozenset(stems[place] for stems in by_lang if len(stems) > place)
+        positions = range(max(map(len, stems_by_lang)))
+        useful_positions = [
+            position for position in positions if not _joins_words(word.analysed[position : position + 2])
+        ]
+        for position in useful_positions if len(positions) > 1 and useful_positions else positions:
+            stems = frozenset(stems[position] for stems in stems_by_lang if len(stems) > position)
             if excluded and word.exact:
                 # Excluding C# must not exclude every summary with C.
                 stems = frozenset()
-            found.append(Term(word.word, stems | others, frozenset(others - stems)))
-        if word.exact and not (excluded and places):
+            terms.append(Term(word.word, stems | extra_stems, frozenset(extra_stems - stems)))
+        if word.exact and not (excluded and positions):
             exact = frozenset(map(stem_hash, word.exact))
-            found.append(Term(word.word, exact, exact))
-    return tuple(found)
+            terms.append(Term(word.word, exact, exact))
+    return tuple(terms)
 
 
 def has_phrase(text: str) -> bool:

@@ -45,13 +45,13 @@ MUCH_STEMS = 256
 COMMENT_SHARE = 0.5
 """Largest weight of a word in a comment, relative to a word in the item's text."""
 DEFAULT_WEIGHTS = Weights()
-PASSER_BY = 1e-9
+PASSER_BY_FACTOR = 1e-9
 """Factor for a stranger whom no friend stands behind. It is below the ratio of any two text scores."""
-SOLVED = 1.5
+SOLVED_FACTOR = 1.5
 """Factor for a solved question by a known person. It outweighs the lead of a newer repetition."""
-_NEITHER, _BEST = 3, 5
+_NEUTRAL_RATING, _BEST_RATING = 3, 5
 """The neutral and the best rating."""
-_AGELESS = frozenset({"page", "file"})
+_AGELESS_KINDS = frozenset({"page", "file"})
 
 
 @value_class
@@ -68,7 +68,7 @@ class Rank:
 
     @property
     def is_passer_by(self) -> bool:
-        return self.claim <= PASSER_BY
+        return self.claim <= PASSER_BY_FACTOR
 
     @property
     def score(self) -> float:
@@ -114,35 +114,41 @@ def rank(
     - `asked_in_vain`: the signer repeatedly failed to supply the text.
     - `ratings`: (rater's weight, value from 1 to 5) for each rating that counts.
     """
-    by_distance = weights.distance.get(distance, weights.distance[None])
-    crowd = _crowd(by_distance, distance, weight, weights)
+    distance_factor = weights.distance.get(distance, weights.distance[None])
+    crowd = _crowd_factor(distance_factor, distance, weight, weights)
     claim = weights.in_vain if asked_in_vain else 1.0
     if claimed_long and distance is None:
         claim = weights.claim
-    rated = _rated(ratings, weights)
-    if kind in _AGELESS:
-        return Rank(text, by_distance, crowd, 1.0, claim, rated)
+    rating_factor = _rating_factor(ratings, weights)
+    if kind in _AGELESS_KINDS:
+        return Rank(text, distance_factor, crowd, 1.0, claim, rating_factor)
     days = max(0, now - min(claimed, received)) / DAY_MS
-    fresh = 1.0 - weights.age_share * (1.0 - 0.5 ** (days / weights.half_life_days))
-    return Rank(text, by_distance, crowd, fresh, claim, rated)
+    freshness = 1.0 - weights.age_share * (1.0 - 0.5 ** (days / weights.half_life_days))
+    return Rank(text, distance_factor, crowd, freshness, claim, rating_factor)
 
 
-def as_passer_by(stranger: Rank, weights: Weights) -> Rank:
+def rank_as_passer_by(stranger_rank: Rank, weights: Weights) -> Rank:
     """Put a stranger's hit below all others, unless the reader has raised the weight of strangers."""
     is_raised = weights.distance[None] > DEFAULT_WEIGHTS.distance[None]
-    return stranger if is_raised else replace(stranger, claim=stranger.claim * PASSER_BY)
+    return (
+        stranger_rank if is_raised else replace(stranger_rank, claim=stranger_rank.claim * PASSER_BY_FACTOR)
+    )
 
 
-def as_supplied(stranger: Rank, distance: int, weight: float, weights: Weights) -> Rank:
+def rank_by_supplier(stranger_rank: Rank, distance: int, weight: float, weights: Weights) -> Rank:
     """Rank a stranger's hit as if its supplier, of that distance and weight, vouched for the author.
 
     A weight of strangers that the reader has lowered holds for it too.
     """
-    least, further = weights.distance[None], max(distance, 1) + 1
-    is_lowered = least < DEFAULT_WEIGHTS.distance[None]
-    factor = least if is_lowered else max(least, weights.distance.get(further, least))
-    crowd = _crowd(factor, further, weight * HANDED_ON, weights)
-    return replace(stranger, distance=factor, crowd=crowd, claim=1.0)
+    stranger_factor, author_distance = weights.distance[None], max(distance, 1) + 1
+    is_lowered = stranger_factor < DEFAULT_WEIGHTS.distance[None]
+    factor = (
+        stranger_factor
+        if is_lowered
+        else max(stranger_factor, weights.distance.get(author_distance, stranger_factor))
+    )
+    crowd = _crowd_factor(factor, author_distance, weight * HANDED_ON, weights)
+    return replace(stranger_rank, distance=factor, crowd=crowd, claim=1.0)
 
 
 def claims_much(record: Record) -> bool:
@@ -156,30 +162,36 @@ def claims_much(record: Record) -> bool:
     return int.from_bytes(item.sketch[2:4], "big") > MUCH_STEMS and counted_sketch(item) is not None
 
 
-def _rated(ratings: Iterable[tuple[float, int]], weights: Weights) -> float:
+def _rating_factor(ratings: Iterable[tuple[float, int]], weights: Weights) -> float:
     """Return the factor for ratings, from their weighted mean with one extra neutral rating of weight 1."""
-    lean, whole = 0.0, 1.0
-    for weight, value in ratings:
-        lean += weight * (value - _NEITHER) / (_BEST - _NEITHER)
-        whole += weight
-    return 1.0 + weights.ratings * lean / whole
+    weighted_sum, total_weight = 0.0, 1.0
+    for weight, rating in ratings:
+        weighted_sum += weight * (rating - _NEUTRAL_RATING) / (_BEST_RATING - _NEUTRAL_RATING)
+        total_weight += weight
+    return 1.0 + weights.ratings * weighted_sum / total_weight
 
 
 def comment_share(distance: int | None, weight: float | None, weights: Weights = DEFAULT_WEIGHTS) -> float:
     """Return the weight of a comment's words for its item, which is 0 for a stranger."""
     if distance is None:
         return 0.0
-    return COMMENT_SHARE * weights.distance.get(distance, 0.0) * _lead(distance, weight, weights)
+    return COMMENT_SHARE * weights.distance.get(distance, 0.0) * _advantage_share(distance, weight, weights)
 
 
-def _crowd(by_distance: float, distance: int | None, weight: float | None, weights: Weights) -> float:
+def _crowd_factor(
+    distance_factor: float, distance: int | None, weight: float | None, weights: Weights
+) -> float:
     """Return the factor that moves a crowd behind one voucher towards strangers."""
-    lead = 1.0 if distance is None else _lead(distance, weight, weights)
-    stranger = weights.distance[None]
-    return 1.0 if lead == 1.0 else (stranger + (by_distance - stranger) * lead) / by_distance
+    advantage = 1.0 if distance is None else _advantage_share(distance, weight, weights)
+    stranger_factor = weights.distance[None]
+    return (
+        1.0
+        if advantage == 1.0
+        else (stranger_factor + (distance_factor - stranger_factor) * advantage) / distance_factor
+    )
 
 
-def _lead(distance: int, weight: float | None, weights: Weights) -> float:
+def _advantage_share(distance: int, weight: float | None, weights: Weights) -> float:
     """Return a person's share of the lead that their distance has over strangers."""
     if weight is None or distance < 2:
         return 1.0

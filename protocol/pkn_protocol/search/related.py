@@ -25,9 +25,9 @@ def telling_stems(classes: Mapping[int, int], frequencies: Mapping[int, int], do
             strict=True,
         )
     )
-    known = [stem for stem in classes if frequencies.get(stem, 0) > 1]
-    known.sort(key=lambda stem: (-weights[stem] * CLASS_FREQUENCY[classes[stem]] ** 0.5, stem))
-    return known[:MAX_DISTINCTIVE_STEMS]
+    shared_stems = [stem for stem in classes if frequencies.get(stem, 0) > 1]
+    shared_stems.sort(key=lambda stem: (-weights[stem] * CLASS_FREQUENCY[classes[stem]] ** 0.5, stem))
+    return shared_stems[:MAX_DISTINCTIVE_STEMS]
 
 
 def query_of_stems(stems: list[int]) -> Query:

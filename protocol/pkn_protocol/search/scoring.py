@@ -14,8 +14,8 @@ B = 0.75
 _RELEVANCE_UNIT = 1_000_000
 _FULL_RELEVANCE, _MAX_RELEVANCE = 11.0, 11.5
 """The maximum is less than any author reaches by signing a note whose title is the query."""
-_KEPT_BITS = 4
-_USUAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
+_SIGNIFICANT_BITS = 4
+_TYPICAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
 """The stems of a page, and the number of documents whose own mean counts."""
 
 
@@ -42,34 +42,36 @@ class Statistics:
         )
 
 
-def relevance_of(score: float, statistics: Statistics) -> int:
+def score_to_relevance(score: float, statistics: Statistics) -> int:
     """Free a text score from the rarity of its words on this computer. The least score stays positive."""
     return ceil(_RELEVANCE_UNIT * score / sum(statistics.weights()))
 
 
-def claimed_score(relevance: int, weight: float) -> float:
+def relevance_to_score(relevance: int, total_weight: float) -> float:
     """Turn a peer's relevance into a text score, given the sum of the term weights here."""
     claim = relevance / _RELEVANCE_UNIT
     if claim > _FULL_RELEVANCE:
         # A plain cap would lose the order of the best hits.
         claim = _MAX_RELEVANCE - (_MAX_RELEVANCE - _FULL_RELEVANCE) * _FULL_RELEVANCE / claim
-    return claim * weight
+    return claim * total_weight
 
 
-def believed_mean(documents: int, mean_length: float) -> float:
+def corrected_mean_length(documents: int, mean_length: float) -> float:
     """Correct the mean length of few documents. By an empty home's, each long text of a peer would lose."""
-    return max(mean_length, _USUAL_LENGTH * (1 - documents / _ENOUGH_DOCUMENTS))
+    return max(mean_length, _TYPICAL_LENGTH * (1 - documents / _ENOUGH_DOCUMENTS))
 
 
 def rounded(number: int) -> int:
     """Keep a count's four leading bits. That suffices for scores and hides what a peer holds."""
-    spare = number.bit_length() - _KEPT_BITS
-    return number if spare <= 0 else (number >> spare) << spare
+    dropped_bits = number.bit_length() - _SIGNIFICANT_BITS
+    return number if dropped_bits <= 0 else (number >> dropped_bits) << dropped_bits
 
 
 def bm25(classes: Sequence[int | None], length: int, statistics: Statistics) -> float:
     """Score a document from each term's frequency class (0 to 3, or None)."""
-    frequencies = [0.0 if kind is None else CLASS_FREQUENCY[kind] for kind in classes]
+    frequencies = [
+        0.0 if frequency_class is None else CLASS_FREQUENCY[frequency_class] for frequency_class in classes
+    ]
     return bm25_of(frequencies, length, statistics)
 
 

@@ -19,7 +19,7 @@ _ALPHABETS = (
     ("\u0430", "\u045f", "абвгдежзийклмнопрстуфхцчшщъыьэюяё"),
 )
 """First and last letter of each script, and the letters to try. Stemming removes accents."""
-_SAME_BEGINNING = 3
+_MIN_SHARED_PREFIX = 3
 """Words with one stem share a prefix at least this long, and differ in at most this many letters."""
 
 
@@ -31,24 +31,24 @@ def typo_variants(word: str) -> Iterator[str]:
     letters = _alphabet(word)
     if not letters:
         return
-    given = {word}
-    for other in _edits(word, letters):
-        if other not in given:
-            given.add(other)
-            yield other
+    seen = {word}
+    for variant in _single_edits(word, letters):
+        if variant not in seen:
+            seen.add(variant)
+            yield variant
 
 
 def stems_of_typo_variants(word: str, langs: Collection[str]) -> dict[int, list[str]]:
     """Map the stems of a word's `typo_variants` in these languages to the words that have them."""
-    found: dict[int, list[str]] = {}
+    variants_by_stem: dict[int, list[str]] = {}
     # Use new analysers, since a thousand non-words would flush the shared token cache.
     analysers = [Analyser(language) for language in {*map(analysed_as, langs), UNSTEMMED}]
-    for other in typo_variants(word):
-        normal = normal_form(other)
+    for variant in typo_variants(word):
+        normal = normal_form(variant)
         for stem in {analyser.stem_of(normal) for analyser in analysers}:
             if stem is not None:
-                found.setdefault(stem, []).append(other)
-    return found
+                variants_by_stem.setdefault(stem, []).append(variant)
+    return variants_by_stem
 
 
 def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[str]) -> str | None:
@@ -57,7 +57,7 @@ def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[s
     Prefer a word in `meant`, then one that differs in its ending. Return None otherwise, as after a hash
     collision.
     """
-    other: str | None = None
+    fallback: str | None = None
     analyser = Analyser(analysed_as(lang))
     for token in (token for text in texts for token in dict.fromkeys(text.split())):
         if stem not in (analyser.known.get(token) or analyser.stems_of(token)):
@@ -69,9 +69,9 @@ def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[s
             normal = "".join(normal_words(written))
             if normal in meant:
                 return written
-            if other is None and any(_begin_alike(normal, one) for one in meant):
-                other = written
-    return other
+            if fallback is None and any(_differ_only_in_ending(normal, candidate) for candidate in meant):
+                fallback = written
+    return fallback
 
 
 def _alphabet(word: str) -> str:
@@ -83,9 +83,9 @@ def _alphabet(word: str) -> str:
     return ""
 
 
-def _edits(word: str, letters: str) -> Iterator[str]:
-    for place in range(len(word)):
-        before, char, after = word[:place], word[place], word[place + 1 :]
+def _single_edits(word: str, letters: str) -> Iterator[str]:
+    for position in range(len(word)):
+        before, char, after = word[:position], word[position], word[position + 1 :]
         yield before + after
         if after:
             yield before + after[0] + char + after[1:]
@@ -96,14 +96,17 @@ def _edits(word: str, letters: str) -> Iterator[str]:
         yield word + letter
 
 
-def _begin_alike(one: str, other: str) -> bool:
-    one, other = without_accents(one), without_accents(other)
-    same = 0
-    for left, right in zip(one, other, strict=False):
+def _differ_only_in_ending(first: str, second: str) -> bool:
+    first, second = without_accents(first), without_accents(second)
+    prefix_length = 0
+    for left, right in zip(first, second, strict=False):
         if left != right:
             break
-        same += 1
-    return same >= _SAME_BEGINNING and max(len(one), len(other)) - same <= _SAME_BEGINNING
+        prefix_length += 1
+    return (
+        prefix_length >= _MIN_SHARED_PREFIX
+        and max(len(first), len(second)) - prefix_length <= _MIN_SHARED_PREFIX
+    )
 
 
 add_aliases(globals())

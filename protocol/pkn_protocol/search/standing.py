@@ -20,7 +20,7 @@ class StandingQueries(Generic[K]):
 
     def __init__(self, queries: Mapping[K, Query | None]) -> None:
         self._queries = dict(queries)
-        self._wordless = {key for key, query in queries.items() if query is None}
+        self._filter_only = {key for key, query in queries.items() if query is None}
         self._by_stem: dict[int, set[K]] = defaultdict(set)
         for key, query in queries.items():
             for term in () if query is None else query.terms:
@@ -32,11 +32,11 @@ class StandingQueries(Generic[K]):
 
         The rule is that of `documents.text_score`. The caller checks filters and the word order of phrases.
         """
-        near = set(self._wordless)
+        candidates = set(self._filter_only)
         for stem in self._by_stem.keys() & terms.classes.keys():
-            near |= self._by_stem[stem]
+            candidates |= self._by_stem[stem]
         return [
             key
             for key, query in self._queries.items()
-            if key in near and (query is None or has_words(query, terms, lang))
+            if key in candidates and (query is None or has_words(query, terms, lang))
         ]

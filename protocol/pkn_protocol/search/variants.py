@@ -25,10 +25,10 @@ STILL_A_CUTTING = 0.25
 """A cutting less similar than this counts as a separate text."""
 MIN_COMPARED_STEMS = 8
 """Shorter texts are alike by chance."""
-_ROUNDING = 1e-6
-_SLOTS = 1024
+_ROUNDING_MARGIN = 1e-6
+_TABLE_SLOTS = 1024
 """Size of the table in which stems are compared. Stems in one slot only make texts look more alike."""
-_FIFTHS = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
+_INTEGER_FREQUENCIES = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
 """The frequencies as whole numbers. Those of one sketch add up to less than 2^16."""
 
 
@@ -62,7 +62,7 @@ class Variants:
     """Grouping of one query's matches."""
 
     def __init__(self) -> None:
-        self._read: dict[Cid, Mapping[int, int]] = {}
+        self._classes_cache: dict[Cid, Mapping[int, int]] = {}
 
     def grouped(self, ranked: Sequence[Ranked], most: int) -> list[VariantGroup]:
         """Group ranked matches into at most `most` distinct texts.
@@ -71,104 +71,131 @@ class Variants:
         stranger could hide a friend's item behind a copy.
         """
         groups: list[VariantGroup] = []
-        compared = _compared_sketches(ranked)
-        sketches = _Sketches(compared) if any(compared) else None
-        by_id: dict[bytes | str, list[int]] = defaultdict(list)
-        alike: dict[int, list[int]] = defaultdict(list)
-        for place, one in enumerate(ranked):
-            keys = [*_keys(one.record), *filter(None, [_sketch(one.record)])]
-            near = set(alike.pop(place, ()))
-            for key in by_id.keys() & keys:
-                near.update(by_id[key])
-            found = self._group_of(one, groups, sorted(near)) if near else None
+        compared = _sketches_to_compare(ranked)
+        sketches = _SketchTable(compared) if any(compared) else None
+        groups_by_key: dict[bytes | str, list[int]] = defaultdict(list)
+        similar_groups: dict[int, list[int]] = defaultdict(list)
+        for index, match in enumerate(ranked):
+            keys = [*_grouping_keys(match.record), *filter(None, [_trusted_sketch(match.record)])]
+            candidate_groups = set(similar_groups.pop(index, ()))
+            for key in groups_by_key.keys() & keys:
+                candidate_groups.update(groups_by_key[key])
+            found = self._find_group(match, groups, sorted(candidate_groups)) if candidate_groups else None
             if found is not None:
-                group, likeness = found
-                groups[group].variants.append((one, likeness))
+                group_index, likeness = found
+                groups[group_index].variants.append((match, likeness))
             elif len(groups) < most:
                 for key in keys:
-                    by_id[key].append(len(groups))
-                for other in sketches.near(place) if sketches else ():
-                    alike[other].append(len(groups))
-                groups.append(VariantGroup(one))
+                    groups_by_key[key].append(len(groups))
+                for similar_index in sketches.find_similar(index) if sketches else ():
+                    similar_groups[similar_index].append(len(groups))
+                groups.append(VariantGroup(match))
         return groups
 
-    def _group_of(
-        self, one: Ranked, groups: Sequence[VariantGroup], near: Sequence[int]
+    def _find_group(
+        self, match: Ranked, groups: Sequence[VariantGroup], candidate_groups: Sequence[int]
     ) -> tuple[int, Likeness] | None:
-        for place in near:
-            shown = groups[place].shown
-            if shown.standing >= one.standing:
-                if _are_separate_questions(shown.record, one.record):
+        for index in candidate_groups:
+            shown = groups[index].shown
+            if shown.standing >= match.standing:
+                if _are_separate_questions(shown.record, match.record):
                     continue
-                compare = _sameness if shown.is_team_page and one.is_team_page else self._likeness
-                likeness = compare(shown.record, one.record)
+                compare = (
+                    _compare_team_pages
+                    if shown.is_team_page and match.is_team_page
+                    else self._compare_records
+                )
+                likeness = compare(shown.record, match.record)
                 if likeness is not None:
-                    return place, likeness
+                    return index, likeness
         return None
 
-    def _likeness(self, shown: Record, other: Record) -> Likeness | None:
-        one, two = shown.body, other.body
-        if not isinstance(one, Item) or not isinstance(two, Item):
+    def _compare_records(self, shown: Record, other: Record) -> Likeness | None:
+        shown_item, other_item = shown.body, other.body
+        if not isinstance(shown_item, Item) or not isinstance(other_item, Item):
             return None
-        here, there = address_of(shown), address_of(other)
-        if here is not None and there is not None:
-            if here != there:
+        shown_address, other_address = address_of(shown), address_of(other)
+        if shown_address is not None and other_address is not None:
+            if shown_address != other_address:
                 return None
             # One author's bookmarks may be podcast episodes that all name the home page.
             if shown.author != other.author:
                 return Likeness.SAME
-        if one.payload is not None and two.payload is not None and one.payload.cid == two.payload.cid:
+        if (
+            shown_item.payload is not None
+            and other_item.payload is not None
+            and shown_item.payload.cid == other_item.payload.cid
+        ):
             return Likeness.SAME
-        mine, theirs = self._classes(shown), self._classes(other)
-        long = min(len(mine), len(theirs)) >= MIN_COMPARED_STEMS
-        if mine and theirs and one.sketch == two.sketch and (long or one.title == two.title):
+        shown_classes, other_classes = self._stem_classes(shown), self._stem_classes(other)
+        are_long = min(len(shown_classes), len(other_classes)) >= MIN_COMPARED_STEMS
+        if (
+            shown_classes
+            and other_classes
+            and shown_item.sketch == other_item.sketch
+            and (are_long or shown_item.title == other_item.title)
+        ):
             return Likeness.SAME
         if (shown.item_id, shown.audience) == (other.item_id, other.audience):
             # Versions that were written at the same time.
             return Likeness.NEAR_DUPLICATE
-        if _is_cutting(shown, other) and (
-            not mine or not theirs or similarity(mine, theirs) >= STILL_A_CUTTING
+        if _are_related_by_cutting(shown, other) and (
+            not shown_classes
+            or not other_classes
+            or similarity(shown_classes, other_classes) >= STILL_A_CUTTING
         ):
             return Likeness.CUTTING
-        return Likeness.NEAR_DUPLICATE if long and similarity(mine, theirs) >= NEAR else None
+        return (
+            Likeness.NEAR_DUPLICATE if are_long and similarity(shown_classes, other_classes) >= NEAR else None
+        )
 
-    def _classes(self, record: Record) -> Mapping[int, int]:
-        known = self._read.get(record.id)
-        if known is None:
+    def _stem_classes(self, record: Record) -> Mapping[int, int]:
+        classes = self._classes_cache.get(record.id)
+        if classes is None:
             try:
-                known = decode_sketch(_sketch(record)).classes
+                classes = decode_sketch(_trusted_sketch(record)).classes
             except BadSketch:
-                known = {}
-            self._read[record.id] = known
-        return known
+                classes = {}
+            self._classes_cache[record.id] = classes
+        return classes
 
 
 def _are_separate_questions(shown: Record, other: Record) -> bool:
     """Tell whether a match has answers of its own, which the same words elsewhere would hide."""
-    return other.kind == "question" and other.item_id != shown.item_id and _origin(other) not in _names(shown)
+    return (
+        other.kind == "question"
+        and other.item_id != shown.item_id
+        and _origin(other) not in _source_ids(shown)
+    )
 
 
-def _sameness(shown: Record, other: Record) -> Likeness | None:
+def _compare_team_pages(shown: Record, other: Record) -> Likeness | None:
     """Compare two pages of teams."""
-    one, two = shown.body, other.body
-    if not isinstance(one, Item) or not isinstance(two, Item):
+    shown_item, other_item = shown.body, other.body
+    if not isinstance(shown_item, Item) or not isinstance(other_item, Item):
         return None
-    if one.title == two.title and _sketch(shown) and _sketch(shown) == _sketch(other):
+    if (
+        shown_item.title == other_item.title
+        and _trusted_sketch(shown)
+        and _trusted_sketch(shown) == _trusted_sketch(other)
+    ):
         return Likeness.SAME
     return Likeness.NEAR_DUPLICATE if shown.item_id == other.item_id else None
 
 
-def _compared_sketches(ranked: Sequence[Ranked]) -> list[bytes]:
+def _sketches_to_compare(ranked: Sequence[Ranked]) -> list[bytes]:
     """List the sketches, without those of teams' pages that no other match comes near in size."""
-    sketches = [_sketch(one.record) for one in ranked]
+    sketches = [_trusted_sketch(match.record) for match in ranked]
     sizes = {
-        len(sketch).bit_length() for one, sketch in zip(ranked, sketches, strict=True) if not one.is_team_page
+        len(sketch).bit_length()
+        for match, sketch in zip(ranked, sketches, strict=True)
+        if not match.is_team_page
     }
-    near = {size + step for size in sizes for step in (-1, 0, 1)}
-    return [sketch if len(sketch).bit_length() in near else b"" for sketch in sketches]
+    similar_sizes = {size + step for size in sizes for step in (-1, 0, 1)}
+    return [sketch if len(sketch).bit_length() in similar_sizes else b"" for sketch in sketches]
 
 
-def _sketch(record: Record) -> bytes:
+def _trusted_sketch(record: Record) -> bytes:
     """Return the sketch that counts; no bytes if none does."""
     return (counted_sketch(record.body) if isinstance(record.body, Item) else None) or b""
 
@@ -177,9 +204,16 @@ def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
     """Return the weighted Jaccard similarity of two texts' stem frequencies, from 0 to 1."""
     if len(one) > len(other):
         one, other = other, one
-    common = sum(CLASS_FREQUENCY[min(kind, other[stem])] for stem, kind in one.items() if stem in other)
-    whole = sum(CLASS_FREQUENCY[kind] for text in (one, other) for kind in text.values()) - common
-    return common / whole if whole else 0.0
+    common = sum(
+        CLASS_FREQUENCY[min(frequency_class, other[stem])]
+        for stem, frequency_class in one.items()
+        if stem in other
+    )
+    union = (
+        sum(CLASS_FREQUENCY[frequency_class] for text in (one, other) for frequency_class in text.values())
+        - common
+    )
+    return common / union if union else 0.0
 
 
 def outdated(records: Collection[Record], near: Collection[AuthorId], held: Collection[Cid]) -> set[Cid]:
@@ -191,44 +225,50 @@ def outdated(records: Collection[Record], near: Collection[AuthorId], held: Coll
     """
     if len({record.item_id for record in records}) == len(records):
         return set()
-    ids = {record.id: record for record in records}
-    found = set()
+    records_by_id = {record.id: record for record in records}
+    outdated_ids = set()
     for later in records:
-        for old in later.replaces:
-            earlier = ids.get(old)
-            if earlier is not None and earlier.item_id == later.item_id and _may_follow(earlier, later, near):
-                found.add(old)
+        for replaced_id in later.replaces:
+            earlier = records_by_id.get(replaced_id)
+            if (
+                earlier is not None
+                and earlier.item_id == later.item_id
+                and _may_supersede(earlier, later, near)
+            ):
+                outdated_ids.add(replaced_id)
         if later.id not in held and len(later.replaces) >= REPLACES:
-            found.update(
-                one.id
-                for one in records
-                if one.item_id == later.item_id
-                and one.author == later.author
-                and (one.time, one.id) < (later.time, later.id)
+            outdated_ids.update(
+                record.id
+                for record in records
+                if record.item_id == later.item_id
+                and record.author == later.author
+                and (record.time, record.id) < (later.time, later.id)
             )
     newest: dict[tuple[Cid, AuthorId], tuple[int, Cid]] = {}
     for record in records:
-        key, age = (record.item_id, record.author), (record.time, record.id)
-        newest[key] = max(age, newest.get(key, age))
-    found |= {
+        key, order = (record.item_id, record.author), (record.time, record.id)
+        newest[key] = max(order, newest.get(key, order))
+    outdated_ids |= {
         record.id
         for record in records
         if record.id not in held and (record.time, record.id) < newest[(record.item_id, record.author)]
     }
-    return found
+    return outdated_ids
 
 
-def _may_follow(earlier: Record, later: Record, near: Collection[AuthorId]) -> bool:
-    return later.author == earlier.author or (later.kind == earlier.kind == "page" and later.author in near)
+def _may_supersede(earlier: Record, later: Record, near_authors: Collection[AuthorId]) -> bool:
+    return later.author == earlier.author or (
+        later.kind == earlier.kind == "page" and later.author in near_authors
+    )
 
 
-def _is_cutting(one: Record, other: Record) -> bool:
+def _are_related_by_cutting(first: Record, second: Record) -> bool:
     """Tell whether one derives from the other, or both from a third."""
-    origins = {_origin(one), _origin(other)} - {None}
+    origins = {_origin(first), _origin(second)} - {None}
     return (
-        _origin(other) in _names(one)
-        or _origin(one) in _names(other)
-        or (len(origins) == 1 and _origin(one) == _origin(other))
+        _origin(second) in _source_ids(first)
+        or _origin(first) in _source_ids(second)
+        or (len(origins) == 1 and _origin(first) == _origin(second))
     )
 
 
@@ -236,12 +276,12 @@ def _origin(record: Record) -> Cid | None:
     return record.body.derived_from if isinstance(record.body, Item) else None
 
 
-def _names(record: Record) -> set[Cid]:
+def _source_ids(record: Record) -> set[Cid]:
     """Return the ids that a cutting may name as its source."""
     return {record.id, record.item_id, *record.replaces}
 
 
-class _Sketches:
+class _SketchTable:
     """The sketches of some matches as a table, to compare one with all others at once.
 
     A row has the frequencies of a sketch's stems by slot. Its weight is their sum.
@@ -249,28 +289,35 @@ class _Sketches:
 
     def __init__(self, sketches: Sequence[bytes]) -> None:
         entries = decode_sketches(sketches).entries
-        cells = np.zeros(len(sketches) * _SLOTS, np.uint16)
+        cells = np.zeros(len(sketches) * _TABLE_SLOTS, np.uint16)
         np.add.at(
-            cells, entries.owners * _SLOTS + (entries.stems & _SLOTS - 1), _FIFTHS.take(entries.classes)
+            cells,
+            entries.owners * _TABLE_SLOTS + (entries.stems & _TABLE_SLOTS - 1),
+            _INTEGER_FREQUENCIES.take(entries.classes),
         )
-        self._rows = cells.reshape(len(sketches), _SLOTS)
+        self._rows = cells.reshape(len(sketches), _TABLE_SLOTS)
         self._weights = self._rows.sum(1, np.uint16).astype(np.float64)
 
-    def near(self, place: int) -> list[int]:
+    def find_similar(self, index: int) -> list[int]:
         """Return the later matches with a similarity of at least `NEAR`, plus a few false positives."""
-        weight, later = float(self._weights[place]), place + 1
+        weight, start = float(self._weights[index]), index + 1
         if not weight:
             return []
-        common = np.minimum(self._rows[later:], self._rows[place]).sum(1, np.uint16)
+        common = np.minimum(self._rows[start:], self._rows[index]).sum(1, np.uint16)
         # That is common / (both weights - common) >= NEAR.
-        alike = common >= (self._weights[later:] + weight) * (NEAR / (1 + NEAR) - _ROUNDING)
-        return [later + other for other in alike.nonzero()[0].tolist()]
+        is_similar = common >= (self._weights[start:] + weight) * (NEAR / (1 + NEAR) - _ROUNDING_MARGIN)
+        return [start + offset for offset in is_similar.nonzero()[0].tolist()]
 
 
-def _keys(record: Record) -> list[Cid | str]:
+def _grouping_keys(record: Record) -> list[Cid | str]:
     """List what a copy or cutting may have in common with a record, apart from its words."""
     payload = record.body.payload if isinstance(record.body, Item) else None
-    keys = (*_names(record), _origin(record), None if payload is None else payload.cid, address_of(record))
+    keys = (
+        *_source_ids(record),
+        _origin(record),
+        None if payload is None else payload.cid,
+        address_of(record),
+    )
     return [key for key in keys if key is not None]
 
 

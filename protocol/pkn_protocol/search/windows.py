@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.search.query import Query
-from pkn_protocol.text.passage_index import Starts
+from pkn_protocol.text.passage_index import PassageStarts
 
 _WINDOW_STEMS = 18
 """About as many as a result shows behind its first mark."""
@@ -20,31 +20,36 @@ _TIE_BREAK = 1e-6
 
 
 def best_window(
-    places: NDArray[np.intp], stems: Sequence[int], starts: Starts, query: Query, weights: Sequence[float]
+    positions: NDArray[np.intp],
+    stems: Sequence[int],
+    passage_starts: PassageStarts,
+    query: Query,
+    weights: Sequence[float],
 ) -> tuple[int, int]:
     """Return the first and the last passage of the window with the greatest weight of distinct terms.
 
-    `stems` are the query's stems in the passages, at least one, and `places` are theirs in the term vector.
+    `stems` are the query's stems in the passages, at least one, and `positions` are theirs in the term
+    vector.
     A window lies in one section. Ties go to a window that begins with two terms in a row, then to the first.
     """
-    numbers = list(map(query.term_numbers.__getitem__, stems))
-    present = sorted(set(numbers), key=weights.__getitem__)[-_MAX_TERMS:]
-    terms, gains = np.array(numbers), np.array(weights)
-    after = starts.stems.searchsorted(places, "right")
-    passages = after - 1
-    own = gains[terms]
-    sizes = starts.stems[after] - starts.stems[passages]
-    values = own * (starts.headings[passages] > 0) * _HEADING_GAIN / sizes
-    if len(present) == 1:
-        best = passages.item(values.argmax())
+    term_numbers = list(map(query.term_index_by_stem.__getitem__, stems))
+    present_terms = sorted(set(term_numbers), key=weights.__getitem__)[-_MAX_TERMS:]
+    terms, term_weights = np.array(term_numbers), np.array(weights)
+    next_passages = passage_starts.stems.searchsorted(positions, "right")
+    passages = next_passages - 1
+    hit_weights = term_weights[terms]
+    sizes = passage_starts.stems[next_passages] - passage_starts.stems[passages]
+    scores = hit_weights * (passage_starts.headings[passages] > 0) * _HEADING_GAIN / sizes
+    if len(present_terms) == 1:
+        best = passages.item(scores.argmax())
         return best, best
     # Each heading moves the later places out of the reach of the earlier ones.
-    apart = places + starts.headings.cumsum()[passages] * _WINDOW_STEMS
-    ends = apart.searchsorted(apart + _WINDOW_STEMS)
-    is_term = terms == np.array(present)[:, None]
+    spaced_positions = positions + passage_starts.headings.cumsum()[passages] * _WINDOW_STEMS
+    window_ends = spaced_positions.searchsorted(spaced_positions + _WINDOW_STEMS)
+    is_term = terms == np.array(present_terms)[:, None]
     counts = is_term.cumsum(1)
-    values += (gains[present, None] * (counts[:, ends - 1] + is_term > counts)).sum(0)
-    values[:-1] += (terms[1:] != terms[:-1]) * _TIE_BREAK / (apart[1:] - apart[:-1])
-    first = int(values.argmax())
-    window = numbers[first : ends.item(first)]
+    scores += (term_weights[present_terms, None] * (counts[:, window_ends - 1] + is_term > counts)).sum(0)
+    scores[:-1] += (terms[1:] != terms[:-1]) * _TIE_BREAK / (spaced_positions[1:] - spaced_positions[:-1])
+    first = int(scores.argmax())
+    window = term_numbers[first : window_ends.item(first)]
     return passages.item(first), passages.item(first + max(map(window.index, window)))

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-START_BYTES = 64
+HEADER_BYTES = 64
 
 
-def is_proof(start: bytes) -> bool:
+def is_proof_file(header: bytes) -> bool:
     """Tell a file of signatures. Either sign is enough, so a changed byte hides neither."""
-    return b"pkn signatures" in start or b'}\n{"version": "' in start
+    return b"pkn signatures" in header or b'}\n{"version": "' in header
 
 
-def is_table(start: bytes) -> bool:
+def is_readers_table(header: bytes) -> bool:
     """Tell the table of who has read a page."""
-    return b"Signed (UTC" in start
+    return b"Signed (UTC" in header

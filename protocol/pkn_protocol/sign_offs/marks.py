@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 
-WORDS = {
+MARK_TEXTS = {
     PLEASE_READ: "Please read this",
     REQUEST_ENDED: "Nobody has to read this any more.",
     READ: "I have read this.",
@@ -22,9 +22,9 @@ WORDS = {
 }
 """The words that begin a comment with each mark, for programs that know no sign-offs."""
 MAX_ANSWERED_REQUESTS = 16
-SIGNER_BYTES = 512
+MAX_SIGNER_NAME_BYTES = 512
 """As long as the name in a profile."""
-_DAY_BYTES = 10
+_DATE_BYTES = 10
 
 
 @value_class
@@ -45,7 +45,7 @@ class SignOff:
     signer: str
 
     @property
-    def is_first(self) -> bool:
+    def starts_request(self) -> bool:
         return self.mark == PLEASE_READ and self.request == self.record.id
 
     @property
@@ -55,37 +55,39 @@ class SignOff:
 
 @value_class
 class SignOffRequest:
-    """The records that count for a request. `said` begins with the first, and ends with the newest."""
+    """The records that count for a request. `sign_offs` begins with the first, and ends with the newest."""
 
-    said: tuple[SignOff, ...]
-    ended: SignOff | None
+    sign_offs: tuple[SignOff, ...]
+    ended_by: SignOff | None
 
     @property
     def first(self) -> SignOff:
-        return self.said[0]
+        return self.sign_offs[0]
 
     @property
     def newest(self) -> SignOff:
-        return self.said[-1]
+        return self.sign_offs[-1]
 
     @property
-    def name(self) -> Cid:
+    def request_id(self) -> Cid:
         return self.first.request
 
-    def asks(self, member: AuthorId) -> bool:
+    def is_addressed_to(self, member: AuthorId) -> bool:
         return not self.newest.people or member in self.newest.people
 
-    def reminded(self, member: AuthorId) -> int | None:
+    def last_reminder_time(self, member: AuthorId) -> int | None:
         """Return the time of the last reminder for a member. Nobody reminds themselves."""
-        others = (one for one in reversed(self.said) if one.record.author != member)
-        reminders = (one for one in others if one.reminds is not None)
-        return next((one.record.time for one in reminders if member in (one.reminds or [member])), None)
+        by_others = (sign_off for sign_off in reversed(self.sign_offs) if sign_off.record.author != member)
+        reminders = (sign_off for sign_off in by_others if sign_off.reminds is not None)
+        return next(
+            (reminder.record.time for reminder in reminders if member in (reminder.reminds or [member])), None
+        )
 
 
-def sign_off_of(record: Record) -> SignOff | None:
+def parse_sign_off(record: Record) -> SignOff | None:
     """Read a sign-off. None for any other record."""
     body = record.body
-    if not isinstance(body, Comment) or body.mark not in WORDS:
+    if not isinstance(body, Comment) or body.mark not in MARK_TEXTS:
         return None
     if record.replaces or name_in(record.audience or "") is None:
         return None
@@ -102,15 +104,15 @@ def sign_off_of(record: Record) -> SignOff | None:
         request or record.id,
         AuthorId(asker or record.author),
         body.mentions,
-        calendar_day(fields.added("due", Fields.text, _DAY_BYTES) or ""),
+        valid_date_or_none(fields.added("due", Fields.text, _DATE_BYTES) or ""),
         body.text.partition("\n\n")[2].strip(),
         None if request is None else () if record.extra.get("reminds") is True else reminds,
         fields.added("answers", Fields.records, MAX_ANSWERED_REQUESTS) or (),
-        fields.added("signer", Fields.text, SIGNER_BYTES) or "",
+        fields.added("signer", Fields.text, MAX_SIGNER_NAME_BYTES) or "",
     )
 
 
-def calendar_day(text: str) -> str | None:
+def valid_date_or_none(text: str) -> str | None:
     """Return a text if it is a day as YYYY-MM-DD."""
     try:
         return text if date.fromisoformat(text).isoformat() == text else None
@@ -118,28 +120,40 @@ def calendar_day(text: str) -> str | None:
         return None
 
 
-def age(one: SignOff) -> tuple[int, Cid]:
-    return one.record.time, one.record.id
+def sign_off_sort_key(sign_off: SignOff) -> tuple[int, Cid]:
+    return sign_off.record.time, sign_off.record.id
 
 
-def requests_among(
-    marks: Iterable[SignOff], has_admin_right: Callable[[Record], bool]
+def find_requests(
+    sign_offs: Iterable[SignOff], has_admin_right: Callable[[Record], bool]
 ) -> list[SignOffRequest]:
     """Find the requests on one item, newest first."""
-    named: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
+    by_request: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
     askers: dict[Cid, AuthorId] = {}
-    for one in sorted(marks, key=lambda one: (not one.is_first, age(one))):
-        if one.mark in (PLEASE_READ, REQUEST_ENDED) and (not one.needs_admin or has_admin_right(one.record)):
-            if one.is_first:
-                askers[one.request] = one.asker
+    for sign_off in sorted(
+        sign_offs, key=lambda sign_off: (not sign_off.starts_request, sign_off_sort_key(sign_off))
+    ):
+        if sign_off.mark in (PLEASE_READ, REQUEST_ENDED) and (
+            not sign_off.needs_admin or has_admin_right(sign_off.record)
+        ):
+            if sign_off.starts_request:
+                askers[sign_off.request] = sign_off.asker
             # Without the first record, a member who claims to be the asker must not take the request over.
-            named.setdefault((one.request, askers.get(one.request, one.asker)), []).append(one)
-    found = []
-    for group in named.values():
-        first = next((one for one in group if one.mark == PLEASE_READ), None)
+            by_request.setdefault(
+                (sign_off.request, askers.get(sign_off.request, sign_off.asker)), []
+            ).append(sign_off)
+    requests = []
+    for group in by_request.values():
+        first = next((sign_off for sign_off in group if sign_off.mark == PLEASE_READ), None)
         if first is None:
             continue
-        counting = [one for one in group if one.record.author == first.asker or has_admin_right(one.record)]
-        ended = next((one for one in counting if one.mark == REQUEST_ENDED), None)
-        found.append(SignOffRequest(tuple(one for one in counting if one.mark == PLEASE_READ), ended))
-    return sorted(found, key=lambda one: age(one.first), reverse=True)
+        authorised = [
+            sign_off
+            for sign_off in group
+            if sign_off.record.author == first.asker or has_admin_right(sign_off.record)
+        ]
+        ended = next((sign_off for sign_off in authorised if sign_off.mark == REQUEST_ENDED), None)
+        requests.append(
+            SignOffRequest(tuple(sign_off for sign_off in authorised if sign_off.mark == PLEASE_READ), ended)
+        )
+    return sorted(requests, key=lambda request: sign_off_sort_key(request.first), reverse=True)

@@ -20,20 +20,24 @@ from pkn_protocol.records.model import Device, Item, Record
 from pkn_protocol.records.payload import ManifestEntry, build_tree, cut
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.signing import SigningKey, verify
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.values import value_class
 
 FORMAT = "pkn signatures 1"
-SUFFIX = ".jsonl"
+PROOF_SUFFIX = ".jsonl"
 MAX_CONTENT_BYTES = 32 * 1024 * 1024
 """The file is made and checked in memory."""
 MAX_FILE_BYTES = 8 * MAX_CONTENT_BYTES
 """JSON writes a control character as six bytes."""
-_DOMAIN = b"pkn signatures v1\n"
+_SIGNATURE_DOMAIN = b"pkn signatures v1\n"
 _DIGEST_BYTES = 32
-_LINES = {"format": "the heading", "version": "the text or its version", "device": "the key of a machine"}
-_KEYS = ({"version"}, {"version", "text"}, {"version", "content"}, {"mark", "name"}, {"device"})
-_NAME_CHARS = 60
+_LINE_DESCRIPTIONS = {
+    "format": "the heading",
+    "version": "the text or its version",
+    "device": "the key of a machine",
+}
+_ALLOWED_KEY_SETS = ({"version"}, {"version", "text"}, {"version", "content"}, {"mark", "name"}, {"device"})
+_MAX_SHOWN_NAME_CHARS = 60
 
 
 class BadProof(ValueError):
@@ -45,7 +49,7 @@ class BadProof(ValueError):
 
 
 @value_class
-class Proven:
+class CheckedProof:
     """The result of a check, with the content of each version."""
 
     file: CheckedFile
@@ -61,68 +65,72 @@ def proof_lines(
     """List the lines before the seal."""
     return [
         {"format": FORMAT},
-        *({"version": _text(one.block), **_content_field(content)} for one, content in versions),
-        *({"name": names.get(one.author, ""), "mark": _text(one.block)} for one in marks),
-        *({"device": _text(one.block)} for one in devices),
+        *({"version": _to_base64(version.block), **_content_field(content)} for version, content in versions),
+        *({"name": names.get(mark.author, ""), "mark": _to_base64(mark.block)} for mark in marks),
+        *({"device": _to_base64(device.block)} for device in devices),
     ]
 
 
-def sealed_proof(
+def seal_proof(
     lines: Sequence[Mapping[str, object]], *, exporter: AuthorId, name: str, key: SigningKey, time: int
 ) -> bytes:
     """Write the file, signed by the exporter's device."""
-    written = [_line(one) for one in lines]
-    digests = b"".join(sha256(one).digest() for one in written)
-    keys = {"exporter": _text(exporter), "by": _text(key.public)}
-    seal = _line({**keys, "name": name, "time": time, "digests": _text(digests)})
-    return b"".join((*written, seal, _line({"signature": _text(key.sign(_DOMAIN + seal))})))
+    encoded_lines = [_encode_line(line) for line in lines]
+    digests = b"".join(sha256(line).digest() for line in encoded_lines)
+    keys = {"exporter": _to_base64(exporter), "by": _to_base64(key.public)}
+    seal = _encode_line({**keys, "name": name, "time": time, "digests": _to_base64(digests)})
+    return b"".join(
+        (*encoded_lines, seal, _encode_line({"signature": _to_base64(key.sign(_SIGNATURE_DOMAIN + seal))}))
+    )
 
 
-def check_proof(data: bytes) -> Proven:
+def check_proof(data: bytes) -> CheckedProof:
     """Check a file of signatures. Raises BadProof with the first line that is wrong."""
     *lines, rest = data.split(b"\n")
-    lines = [one + b"\n" for one in lines] + ([rest] if rest else [])
+    lines = [line + b"\n" for line in lines] + ([rest] if rest else [])
     if lines and lines[0].endswith(b"\r\n"):
         raise BadProof(1, "the line ends were changed to CR LF, as by an editor or a mail program")
-    seal = _checked_seal(lines)
+    seal = _check_seal(lines)
     body: list[dict[str, Any]] = []
     for number, line in enumerate(lines[:-2], 1):
-        with _at(number):
-            body.append(dict(json.loads(line, object_pairs_hook=_once)))
+        with _errors_at_line(number):
+            body.append(dict(json.loads(line, object_pairs_hook=_reject_duplicate_keys)))
     if not body or body[0] != {"format": FORMAT}:
         raise BadProof(1, f"the format is not {FORMAT!r}; a newer pkn may know it")
-    records = _records(body)
-    joined = {(one.author, one.body.device) for one in records.values() if isinstance(one.body, Device)}
-    for number, one in records.items():
-        if not isinstance(one.body, Device) and (one.author, one.by) not in joined:
+    records = _verify_records(body)
+    known_devices = {
+        (record.author, record.body.device) for record in records.values() if isinstance(record.body, Device)
+    }
+    for number, record in records.items():
+        if not isinstance(record.body, Device) and (record.author, record.by) not in known_devices:
             raise BadProof(number, "no line ties the machine that signed to its person")
-    if (seal.exporter, seal.by) not in joined:
+    if (seal.exporter, seal.device_key) not in known_devices:
         raise BadProof(len(lines) - 1, "no line ties the exporter's machine to its person")
-    versions = {number: one for number, one in records.items() if "version" in body[number - 1]}
+    versions = {number: record for number, record in records.items() if "version" in body[number - 1]}
     if not 1 <= len(versions) <= limits.REPLACES:
         raise BadProof(2, "a version is expected here")
-    first, ids = next(iter(versions.values())), {one.id for one in versions.values()}
+    first, version_ids = next(iter(versions.values())), {version.id for version in versions.values()}
     texts, marks = list[tuple[CheckedVersion, bytes]](), list[CheckedMark]()
-    for number, one in records.items():
+    for number, record in records.items():
         fields = body[number - 1]
         if "device" in fields:
             continue
-        if (one.item_id, one.audience) != (first.item_id, first.audience):
+        if (record.item_id, record.audience) != (first.item_id, first.audience):
             raise BadProof(number, "the record is of another page or team")
-        with _at(number):
+        with _errors_at_line(number):
             if number in versions:
-                texts.append(_checked_version(number, one, fields))
+                texts.append(_check_version(number, record, fields))
                 continue
-            said = sign_off_of(one)
-            if said is None or not (said.is_first or said.mark in (READ, APPROVED)):
+            sign_off = parse_sign_off(record)
+            if sign_off is None or not (sign_off.starts_request or sign_off.mark in (READ, APPROVED)):
                 raise BadProof(number, "the record is no signature")
-            if set(said.base) != ids:
-                raise BadProof(number, f"the signature of {said.signer!r} is on another version")
-            key, name = did_key(one.author), _name(fields["name"])
-            marks.append(CheckedMark(said.mark, key, said.signer, name, one.time, said.due))
-    circle, described = name_in(first.audience or "") or "", tuple(one for one, _ in texts)
-    return Proven(
-        CheckedFile(circle, described, tuple(marks), did_key(seal.exporter), seal.name, seal.time),
+            if set(sign_off.base) != version_ids:
+                raise BadProof(number, f"the signature of {sign_off.signer!r} is on another version")
+            key, name = did_key(record.author), _require_text(fields["name"])
+            marks.append(CheckedMark(sign_off.mark, key, sign_off.signer, name, record.time, sign_off.due))
+    circle, checked_versions = name_in(first.audience or "") or "", tuple(version for version, _ in texts)
+    return CheckedProof(
+        CheckedFile(circle, checked_versions, tuple(marks), did_key(seal.exporter), seal.name, seal.time),
         tuple(content for _, content in texts),
     )
 
@@ -130,79 +138,100 @@ def check_proof(data: bytes) -> Proven:
 @value_class
 class _Seal:
     exporter: bytes
-    by: bytes
+    device_key: bytes
     name: str
     time: int
 
 
-def _checked_seal(lines: Sequence[bytes]) -> _Seal:
+def _check_seal(lines: Sequence[bytes]) -> _Seal:
     """Check the exporter's signature, and compare each line with the digest that it covers."""
-    last = max(len(lines), 1)
-    with _at(last, "the file does not end in the exporter's signature: it was changed or cut off"):
-        signature = _bytes(json.loads(lines[-1])["signature"])
-        if lines[-1] != _line({"signature": _text(signature)}):
+    last_number = max(len(lines), 1)
+    with _errors_at_line(
+        last_number, "the file does not end in the exporter's signature: it was changed or cut off"
+    ):
+        signature = _from_base64(json.loads(lines[-1])["signature"])
+        if lines[-1] != _encode_line({"signature": _to_base64(signature)}):
             raise ValueError
-    with _at(max(last - 1, 1), "the exporter's seal was changed, or their signature in the next line"):
+    with _errors_at_line(
+        max(last_number - 1, 1), "the exporter's seal was changed, or their signature in the next line"
+    ):
         fields = json.loads(lines[-2])
-        seal = _Seal(_bytes(fields["exporter"]), _bytes(fields["by"]), _name(fields["name"]), fields["time"])
-        digests = _bytes(fields["digests"])
-        is_timed = isinstance(seal.time, int) and 0 <= seal.time <= limits.TIME_MOST
-        if not (is_timed and verify(seal.by, _DOMAIN + lines[-2], signature)):
+        seal = _Seal(
+            _from_base64(fields["exporter"]),
+            _from_base64(fields["by"]),
+            _require_text(fields["name"]),
+            fields["time"],
+        )
+        digests = _from_base64(fields["digests"])
+        has_valid_time = isinstance(seal.time, int) and 0 <= seal.time <= limits.TIME_MOST
+        if not (has_valid_time and verify(seal.device_key, _SIGNATURE_DOMAIN + lines[-2], signature)):
             raise ValueError
-    sealed = [digests[at : at + _DIGEST_BYTES] for at in range(0, len(digests), _DIGEST_BYTES)]
-    for number, (line, digest) in enumerate(zip_longest(lines[:-2], sealed), 1):
-        if line is None or (sha256(line).digest() != digest and sha256(line).digest() in sealed[number:]):
+    sealed_digests = [
+        digests[offset : offset + _DIGEST_BYTES] for offset in range(0, len(digests), _DIGEST_BYTES)
+    ]
+    for number, (line, digest) in enumerate(zip_longest(lines[:-2], sealed_digests), 1):
+        if line is None or (
+            sha256(line).digest() != digest and sha256(line).digest() in sealed_digests[number:]
+        ):
             raise BadProof(number, "a line that stood here was taken out")
         if sha256(line).digest() != digest:
-            raise BadProof(number, f"{_called(line)} was changed or added after the export")
+            raise BadProof(number, f"{_describe_line(line)} was changed or added after the export")
     return seal
 
 
-def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Refuse a key that stands twice. A person who reads the file could believe the unchecked value."""
     if len(fields := dict(pairs)) < len(pairs):
         raise ValueError
     return fields
 
 
-def _called(line: bytes) -> str:
+def _describe_line(line: bytes) -> str:
     try:
         fields = dict(json.loads(line))
     except (ValueError, TypeError, RecursionError):
         return "this line"
     if "mark" in fields:
-        return f"the name or signature of {str(fields.get('name'))[:_NAME_CHARS]!r}"
-    return next((words for key, words in _LINES.items() if key in fields), "this line")
+        return f"the name or signature of {str(fields.get('name'))[:_MAX_SHOWN_NAME_CHARS]!r}"
+    return next(
+        (description for key, description in _LINE_DESCRIPTIONS.items() if key in fields), "this line"
+    )
 
 
-def _records(body: Sequence[Mapping[str, Any]]) -> dict[int, Record]:
+def _verify_records(body: Sequence[Mapping[str, Any]]) -> dict[int, Record]:
     """Verify the record of each line after the first, and map the lines' numbers to them."""
-    found: dict[int, Record] = {}
-    ids = set()
+    records: dict[int, Record] = {}
+    seen_ids = set()
     for number, fields in enumerate(body[1:], 2):
-        with _at(number):
+        with _errors_at_line(number):
             [key] = fields.keys() & {"version", "mark", "device"}
-            found[number] = record = decode_record(_bytes(fields[key]))
+            records[number] = record = decode_record(_from_base64(fields[key]))
             verify_record(record)
-            is_fitting = set(fields) in _KEYS and (key == "device") == isinstance(record.body, Device)
-            if not (is_fitting and record.understood):
+            is_well_formed = set(fields) in _ALLOWED_KEY_SETS and (key == "device") == isinstance(
+                record.body, Device
+            )
+            if not (is_well_formed and record.understood):
                 raise ValueError
-        if record.id in ids:
+        if record.id in seen_ids:
             raise BadProof(number, "the record stands in the file twice")
-        ids.add(record.id)
-    return found
+        seen_ids.add(record.id)
+    return records
 
 
-def _checked_version(number: int, version: Record, fields: Mapping[str, Any]) -> tuple[CheckedVersion, bytes]:
+def _check_version(number: int, version: Record, fields: Mapping[str, Any]) -> tuple[CheckedVersion, bytes]:
     if not isinstance(item := version.body, Item):
         raise BadProof(number, "the record is no version")
-    content = _name(fields["text"]).encode() if "text" in fields else _bytes(fields.get("content", ""))
+    content = (
+        _require_text(fields["text"]).encode()
+        if "text" in fields
+        else _from_base64(fields.get("content", ""))
+    )
     if item.payload is None:
-        fits = not content
+        is_intact = not content
     else:
-        leaves = [ManifestEntry(raw_cid(one), len(one)) for one in cut(content, key=item.payload.key)]
-        fits = (len(content), build_tree(leaves)[0]) == (item.payload.size, item.payload.cid)
-    if not fits:
+        leaves = [ManifestEntry(raw_cid(chunk), len(chunk)) for chunk in cut(content, key=item.payload.key)]
+        is_intact = (len(content), build_tree(leaves)[0]) == (item.payload.size, item.payload.cid)
+    if not is_intact:
         raise BadProof(number, "the text is not the one that its author signed")
     digest, author = sha256(content).hexdigest(), did_key(version.author)
     return CheckedVersion(
@@ -211,7 +240,7 @@ def _checked_version(number: int, version: Record, fields: Mapping[str, Any]) ->
 
 
 @contextmanager
-def _at(number: int, problem: str = "this is no valid signed record") -> Iterator[None]:
+def _errors_at_line(number: int, problem: str = "this is no valid signed record") -> Iterator[None]:
     """Turn any malformed value into the failure of a line."""
     try:
         yield
@@ -225,22 +254,22 @@ def _content_field(content: bytes | None) -> dict[str, str]:
     try:
         return {} if content is None else {"text": content.decode()}
     except UnicodeDecodeError:
-        return {"content": _text(content or b"")}
+        return {"content": _to_base64(content or b"")}
 
 
-def _line(fields: Mapping[str, object]) -> bytes:
+def _encode_line(fields: Mapping[str, object]) -> bytes:
     return json.dumps(fields, ensure_ascii=False).encode() + b"\n"
 
 
-def _text(data: bytes) -> str:
+def _to_base64(data: bytes) -> str:
     return b64encode(data).decode()
 
 
-def _bytes(value: object) -> bytes:
-    return b64decode(_name(value), validate=True)
+def _from_base64(value: object) -> bytes:
+    return b64decode(_require_text(value), validate=True)
 
 
-def _name(value: object) -> str:
+def _require_text(value: object) -> str:
     """Accept only a text that is valid Unicode."""
     if not isinstance(value, str):
         raise TypeError("a text is expected")

@@ -34,141 +34,161 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
     """Oneself, the peer itself, from those within the horizon everybody within it, and from a member of an
     open circle all its present and former members. From a partner, the leads that either has named."""
     partners = horizon.partners
-    authors = {horizon.me, author, *partners.lists.get(author, ()), *partners.named_to(author)}
+    authors = {horizon.me, author, *partners.lead_lists.get(author, ()), *partners.friends_named_to(author)}
     if author in horizon.distances:
         authors |= horizon.distances.keys()
-    shared = (one for one in (circles or {}).values() if one.open and one.may_include(author))
+    shared_circles = (
+        circle for circle in (circles or {}).values() if circle.open and circle.may_include(author)
+    )
     # All epochs of a circle have the same people.
-    for owner, members, former in {(one.owner, one.members, one.former) for one in shared}:
+    for owner, members, former in {
+        (circle.owner, circle.members, circle.former) for circle in shared_circles
+    }:
         authors.update((owner,), members or (), former)
-    return {one: horizon.floors.get(one) for one in authors - horizon.blocked - horizon.paused}
+    return {
+        wanted_author: horizon.floors.get(wanted_author)
+        for wanted_author in authors - horizon.blocked - horizon.paused
+    }
 
 
 class Agreement:
     """One connection's wants, proofs and refusals, which define the rows to compare."""
 
     def __init__(self, meeting: ConnectionInfo) -> None:
-        self._meeting = meeting
-        self._pair = meeting.pair
+        self._connection = meeting
+        self._pair_key = meeting.pair
         self.wanted: Wanted = {}
-        self.number = 0
-        self.peer = PeerWant()
+        self.want_number = 0
+        self.peer_want = PeerWant()
         self._knows_others = self._peer_knows_others = False
-        self.proven: frozenset[bytes] = frozenset()
-        self.bare: frozenset[bytes] = frozenset()
+        self.proven_scopes: frozenset[bytes] = frozenset()
+        self.bare_scopes: frozenset[bytes] = frozenset()
         """The proven keys that the peer holds without knowing who is in their epochs."""
-        self.ended: frozenset[bytes] = frozenset()
-        self._shown: tuple[bytes, ...] = ()
-        self._shown_there: frozenset[bytes] = frozenset()
-        self._owners: Mapping[bytes, AuthorId] = {}
-        self._open: frozenset[bytes] = frozenset()
+        self.ended_scopes: frozenset[bytes] = frozenset()
+        self._sent_proofs: tuple[bytes, ...] = ()
+        self._peer_proofs: frozenset[bytes] = frozenset()
+        self._owners_by_scope: Mapping[bytes, AuthorId] = {}
+        self._open_scopes: frozenset[bytes] = frozenset()
         self._refused: dict[RowName, set[Cid]] = {}
         self._refused_count = 0
-        self._refused_here: set[Cid] = set()
-        self._authors: dict[bytes, AuthorId] = {}
+        self._refused_locally: set[Cid] = set()
+        self._authors_by_hash: dict[bytes, AuthorId] = {}
         self._queries: dict[int, RowsQuery] = {}
 
     @property
     def ready(self) -> bool:
         """Whether both sides have sent their wants."""
-        return self.number > 0 and self.peer.number > 0 and not self.peer.partial
+        return self.want_number > 0 and self.peer_want.number > 0 and not self.peer_want.partial
 
     @property
-    def wants_others(self) -> bool:
+    def peer_may_want_others(self) -> bool:
         return (
-            not self.ready or self._peer_knows_others or not self.peer.floors.keys() <= self._authors.keys()
+            not self.ready
+            or self._peer_knows_others
+            or not self.peer_want.floors.keys() <= self._authors_by_hash.keys()
         )
 
     def tell(self, wanted: Wanted, *, knows_others: bool = False) -> list[Want]:
         """Return the messages that update the peer on this side's want."""
-        if self.number and wanted == self.wanted and knows_others == self._knows_others:
+        if self.want_number and wanted == self.wanted and knows_others == self._knows_others:
             return []
-        before, self.wanted, self._knows_others = self.wanted, wanted, knows_others
-        self._authors = {self._pair.hash(author): author for author in wanted}
+        previous, self.wanted, self._knows_others = self.wanted, wanted, knows_others
+        self._authors_by_hash = {self._pair_key.hash(author): author for author in wanted}
         self._queries.clear()
-        self.number += 1
-        if self.number > 1:
-            change = want_changes(self.number - 1, before, wanted, self._pair)
+        self.want_number += 1
+        if self.want_number > 1:
+            change = want_changes(self.want_number - 1, previous, wanted, self._pair_key)
             if change is not None:
-                return self._flagged([change])
-        return self._flagged(whole_want(self.number, wanted, self._pair))
+                return self._with_knows_others([change])
+        return self._with_knows_others(whole_want(self.want_number, wanted, self._pair_key))
 
     def tell_again(self) -> list[Want]:
         """Return the whole want again, for a peer that seems to have missed it."""
-        self.number += 1
+        self.want_number += 1
         self._queries.clear()
-        return self._flagged(whole_want(self.number, self.wanted, self._pair))
+        return self._with_knows_others(whole_want(self.want_number, self.wanted, self._pair_key))
 
-    def _flagged(self, messages: Iterable[Want]) -> list[Want]:
+    def _with_knows_others(self, messages: Iterable[Want]) -> list[Want]:
         return [replace(message, knows_others=self._knows_others) for message in messages]
 
     def hear(self, message: Want) -> bool:
         """Apply a want message, and tell whether the want is complete. Raises ChannelError."""
-        self.peer, self._peer_knows_others = changed_by(self.peer, message), message.knows_others
+        self.peer_want, self._peer_knows_others = changed_by(self.peer_want, message), message.knows_others
         self._queries.clear()
-        return not self.peer.partial
+        return not self.peer_want.partial
 
     def proofs(self, circles: Circles) -> CirclesShown | None:
         """Return proofs of the known circle keys, or None if they were already sent."""
-        role = CLIENT if self._meeting.outbound else SERVER
+        role = CLIENT if self._connection.outbound else SERVER
         # Sort by bytes, so that the order reveals nothing. Omit circles without the peer, since an extra
         # proof would reveal that the user began writing to another person.
-        transcript = self._meeting.transcript
-        shared = [circle for circle in circles.values() if circle.may_include(self._meeting.author)]
-        found = [membership_proof(circle.key, transcript, role) for circle in shared]
-        found += [open_circle_proof(circle.key, transcript, role) for circle in shared if circle.open]
-        found += [bare_key_proof(circle.key, transcript, role) for circle in shared if circle.bare]
-        proofs = tuple(sorted(found))
-        if not proofs or proofs == self._shown:
+        transcript = self._connection.transcript
+        shared_circles = [
+            circle for circle in circles.values() if circle.may_include(self._connection.author)
+        ]
+        unsorted_proofs = [membership_proof(circle.key, transcript, role) for circle in shared_circles]
+        unsorted_proofs += [
+            open_circle_proof(circle.key, transcript, role) for circle in shared_circles if circle.open
+        ]
+        unsorted_proofs += [
+            bare_key_proof(circle.key, transcript, role) for circle in shared_circles if circle.has_bare_key
+        ]
+        proofs = tuple(sorted(unsorted_proofs))
+        if not proofs or proofs == self._sent_proofs:
             return None
-        self._shown = proofs
+        self._sent_proofs = proofs
         return self.proofs_again()
 
     def proofs_again(self) -> CirclesShown | None:
         """Return the last proofs sent, if any."""
-        return CirclesShown(self._shown[:MAX_PROOFS]) if self._shown else None
+        return CirclesShown(self._sent_proofs[:MAX_PROOFS]) if self._sent_proofs else None
 
     @property
     def proof_count(self) -> int:
-        return len(self._shown)
+        return len(self._sent_proofs)
 
     def shown(self, proofs: CirclesShown) -> None:
         """Keep the peer's proofs, since an epoch's key may arrive later."""
-        self._shown_there = frozenset(proofs.proofs)
+        self._peer_proofs = frozenset(proofs.proofs)
 
     def verify(self, circles: Circles) -> bool:
         """Check the peer's proofs, and tell whether its proven circles changed."""
-        role, transcript = SERVER if self._meeting.outbound else CLIENT, self._meeting.transcript
-        shared = {tag: one for tag, one in circles.items() if one.may_include(self._meeting.author)}
-        proven = {
-            tag
-            for tag, circle in shared.items()
-            if tag not in self.proven and membership_proof(circle.key, transcript, role) in self._shown_there
+        role, transcript = SERVER if self._connection.outbound else CLIENT, self._connection.transcript
+        shared_circles = {
+            tag: circle for tag, circle in circles.items() if circle.may_include(self._connection.author)
         }
-        before, bare_before = self._open, self.bare
-        self.proven |= proven
-        self.ended = frozenset(tag for tag, one in circles.items() if one.ended)
-        self.bare = frozenset(
+        newly_proven = {
             tag
-            for tag, one in shared.items()
-            if bare_key_proof(one.key, transcript, role) in self._shown_there
+            for tag, circle in shared_circles.items()
+            if tag not in self.proven_scopes
+            and membership_proof(circle.key, transcript, role) in self._peer_proofs
+        }
+        open_before, bare_before = self._open_scopes, self.bare_scopes
+        self.proven_scopes |= newly_proven
+        self.ended_scopes = frozenset(tag for tag, circle in circles.items() if circle.ended)
+        self.bare_scopes = frozenset(
+            tag
+            for tag, circle in shared_circles.items()
+            if bare_key_proof(circle.key, transcript, role) in self._peer_proofs
         )
-        self._open = frozenset(
+        self._open_scopes = frozenset(
             tag
-            for tag, circle in shared.items()
+            for tag, circle in shared_circles.items()
             if circle.open
-            and tag in self.proven
-            and (tag in before or open_circle_proof(circle.key, transcript, role) in self._shown_there)
+            and tag in self.proven_scopes
+            and (tag in open_before or open_circle_proof(circle.key, transcript, role) in self._peer_proofs)
         )
-        self._owners = {tag: circles[tag].owner for tag in self.proven - self._open if tag in circles}
-        if proven or self._open != before:
+        self._owners_by_scope = {
+            tag: circles[tag].owner for tag in self.proven_scopes - self._open_scopes if tag in circles
+        }
+        if newly_proven or self._open_scopes != open_before:
             self._queries.clear()
-        return bool(proven) or self._open != before or self.bare != bare_before
+        return bool(newly_proven) or self._open_scopes != open_before or self.bare_scopes != bare_before
 
     def lacks_key(self, circles: Circles) -> bool:
         """Tell whether the peer has not proven an epoch of one of its open circles."""
         return any(
-            circle.open and tag not in self.proven and circle.may_include(self._meeting.author)
+            circle.open and tag not in self.proven_scopes and circle.may_include(self._connection.author)
             for tag, circle in circles.items()
         )
 
@@ -177,11 +197,11 @@ class Agreement:
 
         Raises ChannelError above MAX_REFUSED_RECORDS.
         """
-        for cid, name in places.items():
-            refused = self._refused.setdefault(name, set())
-            before = len(refused)
+        for cid, row in places.items():
+            refused = self._refused.setdefault(row, set())
+            count_before = len(refused)
             refused.add(cid)
-            self._refused_count += len(refused) - before
+            self._refused_count += len(refused) - count_before
         if self._refused_count > MAX_REFUSED_RECORDS:
             raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_REFUSED_RECORDS} records are refused")
         if places:
@@ -189,8 +209,8 @@ class Agreement:
 
     def refuse_here(self, ids: Sequence[Cid]) -> None:
         """Note records that this side refused."""
-        room = max(0, MAX_REFUSED_RECORDS - len(self._refused_here))
-        self._refused_here.update(ids[:room])
+        room = max(0, MAX_REFUSED_RECORDS - len(self._refused_locally))
+        self._refused_locally.update(ids[:room])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
         """Note records stored from any connection, and tell whether this side had refused some.
@@ -198,55 +218,55 @@ class Agreement:
         The peer omits those from its sums until the connection ends, so this side must too. Raises
         ChannelError above MAX_REFUSED_RECORDS.
         """
-        if not self._refused_here:
+        if not self._refused_locally:
             return False
-        places = {
+        rows = {
             record.id: RowName(record.scope, record.author, period_of(record.standing, record.time))
             for record in records
-            if record.id in self._refused_here
+            if record.id in self._refused_locally
         }
-        self.refuse(places)
-        return bool(places)
+        self.refuse(rows)
+        return bool(rows)
 
     def query(self, at: int) -> RowsQuery:
         """Return the rows to compare at an instant, as the same object until they change."""
         if at not in self._queries:
             scopes: dict[AuthorId, tuple[bytes, ...]] = {}
-            for tag, owner in self._owners.items():
+            for tag, owner in self._owners_by_scope.items():
                 scopes[owner] = (*scopes.get(owner, ()), tag)
-            shared = common(self.wanted, self.peer, self._pair)
+            common_authors = common(self.wanted, self.peer_want, self._pair_key)
             if len(self._queries) >= MAX_CACHED_INSTANTS:
                 self._queries.clear()
             refused = {name: frozenset(ids) for name, ids in self._refused.items()}
-            opened = tuple(sorted(self._open))
-            self._queries[at] = RowsQuery(at, shared, scopes, refused, self._pair, opened)
+            open_scopes = tuple(sorted(self._open_scopes))
+            self._queries[at] = RowsQuery(at, common_authors, scopes, refused, self._pair_key, open_scopes)
         return self._queries[at]
 
     def author_of(self, hashed: bytes) -> AuthorId | None:
         """Return the wanted author with this hash."""
-        return self._authors.get(hashed)
+        return self._authors_by_hash.get(hashed)
 
     def is_common(self, author: AuthorId) -> bool:
         """Tell whether both sides want an author."""
-        return author in self.wanted and self._pair.hash(author) in self.peer.floors
+        return author in self.wanted and self._pair_key.hash(author) in self.peer_want.floors
 
     def may_see(self, scope: bytes) -> bool:
-        return scope == PUBLIC_SCOPE or scope in self.proven
+        return scope == PUBLIC_SCOPE or scope in self.proven_scopes
 
     def may_have(self, record: RecordFacts) -> bool:
         """Tell whether the peer wants a record and may read it."""
-        hashed = self._pair.hash(record.author)
-        return self.may_see(record.scope) and self.peer.covers(
+        hashed = self._pair_key.hash(record.author)
+        return self.may_see(record.scope) and self.peer_want.covers(
             hashed, record.time, record.id, standing=record.standing
         )
 
     def wanted_there(self, records: Iterable[RecordFacts]) -> dict[bytes, list[RecordFacts]]:
         """Group the records that the peer may have by author hash."""
-        found: dict[bytes, list[RecordFacts]] = {}
+        records_by_author: dict[bytes, list[RecordFacts]] = {}
         for record in records:
             if self.may_have(record):
-                found.setdefault(self._pair.hash(record.author), []).append(record)
-        return found
+                records_by_author.setdefault(self._pair_key.hash(record.author), []).append(record)
+        return records_by_author
 
 
 add_aliases(globals())

@@ -23,11 +23,11 @@ MAX_ORPHAN_IDS = 4096
 
 
 @value_class
-class _Part:
+class _BlockGroup:
     """Blocks in order of arrival. Later records may depend on an `ordered` part."""
 
     blocks: tuple[bytes, ...]
-    how: ArrivalMode
+    arrival_mode: ArrivalMode
     ordered: bool
     size: int
 
@@ -39,17 +39,17 @@ class Arrivals:
     """
 
     def __init__(self) -> None:
-        self._ordered: deque[_Part] = deque()
-        self._others: deque[_Part] = deque()
-        self._storing: dict[int, _Part] = {}
-        self.count = 0
+        self._ordered: deque[_BlockGroup] = deque()
+        self._unordered: deque[_BlockGroup] = deque()
+        self._storing: dict[int, _BlockGroup] = {}
+        self.unstored_count = 0
         """Records that are not on disk yet."""
 
     def put(self, blocks: Sequence[bytes], how: ArrivalMode, *, ordered: bool) -> None:
         if blocks:
-            queue = self._ordered if ordered else self._others
-            queue.append(_Part(tuple(blocks), how, ordered, sum(map(len, blocks))))
-            self.count += len(blocks)
+            queue = self._ordered if ordered else self._unordered
+            queue.append(_BlockGroup(tuple(blocks), how, ordered, sum(map(len, blocks))))
+            self.unstored_count += len(blocks)
 
     def next_batch(self, number: int, *, only_ordered: bool) -> tuple[bytes, ...] | None:
         """Start the next batch as `number`. Return None if enough are in progress or none waits.
@@ -61,32 +61,32 @@ class Arrivals:
             if self._storing:
                 return None
         else:
-            queue = self._others
-            ordered_under_way = any(part.ordered for part in self._storing.values())
-            if not queue or only_ordered or ordered_under_way or len(self._storing) >= MAX_BATCHES:
+            queue = self._unordered
+            ordered_in_progress = any(group.ordered for group in self._storing.values())
+            if not queue or only_ordered or ordered_in_progress or len(self._storing) >= MAX_BATCHES:
                 return None
         first = queue[0]
         blocks: list[bytes] = []
         size = 0
-        while queue and queue[0].how is first.how:
+        while queue and queue[0].arrival_mode is first.arrival_mode:
             too_many = len(blocks) + len(queue[0].blocks) > STORED_AT_ONCE
             if blocks and (too_many or size + queue[0].size > STORED_BYTES_AT_ONCE):
                 break
-            part = queue.popleft()
-            blocks += part.blocks
-            size += part.size
-        self._storing[number] = _Part(tuple(blocks), first.how, first.ordered, size)
+            group = queue.popleft()
+            blocks += group.blocks
+            size += group.size
+        self._storing[number] = _BlockGroup(tuple(blocks), first.arrival_mode, first.ordered, size)
         return tuple(blocks)
 
     def stored(self, number: int) -> None:
-        part = self._storing.pop(number, None)
-        if part is not None:
-            self.count -= len(part.blocks)
+        group = self._storing.pop(number, None)
+        if group is not None:
+            self.unstored_count -= len(group.blocks)
 
     def how(self, number: int) -> ArrivalMode:
         """Return how the records of a batch in progress arrived."""
-        part = self._storing.get(number)
-        return ArrivalMode.FETCHED if part is None else part.how
+        group = self._storing.get(number)
+        return ArrivalMode.FETCHED if group is None else group.arrival_mode
 
 
 class Orphans:
@@ -94,9 +94,9 @@ class Orphans:
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, None] = {}
-        self._given_up: dict[bytes, None] = {}
+        self._refused: dict[bytes, None] = {}
         """Records that were refused for their unknown devices. The peer does not send them again."""
-        self._strays: dict[Cid, None] = {}
+        self._overflow_ids: dict[Cid, None] = {}
 
     @property
     def waits(self) -> bool:
@@ -104,39 +104,39 @@ class Orphans:
 
     def add(self, blocks: Iterable[bytes]) -> bool:
         """Keep records, and tell whether any was not refused before."""
-        new = [block for block in blocks if block not in self._given_up]
-        for block in new:
+        new_blocks = [block for block in blocks if block not in self._refused]
+        for block in new_blocks:
             if len(self._waiting) < MAX_ORPHANS:
                 self._waiting[block] = None
-            elif len(self._strays) < MAX_ORPHAN_IDS and block not in self._waiting:
-                self._strays[dag_cbor_cid(block)] = None
-        return bool(new)
+            elif len(self._overflow_ids) < MAX_ORPHAN_IDS and block not in self._waiting:
+                self._overflow_ids[dag_cbor_cid(block)] = None
+        return bool(new_blocks)
 
     def try_again(self) -> tuple[bytes, ...]:
         """Take the blocks out for a retry after new standing records.
 
         The next comparison finds the strays.
         """
-        again = (*self._waiting, *self._given_up)
+        blocks = (*self._waiting, *self._refused)
         self._waiting.clear()
-        self._strays.clear()
-        return again
+        self._overflow_ids.clear()
+        return blocks
 
     def give_up(self) -> tuple[Cid, ...]:
         """Take out the ids to refuse. The blocks stay for a late `device` record."""
-        ids = (*map(dag_cbor_cid, self._waiting), *self._strays)
-        room = MAX_ORPHANS - len(self._given_up)
-        self._given_up.update(dict.fromkeys(tuple(self._waiting)[:room]))
+        ids = (*map(dag_cbor_cid, self._waiting), *self._overflow_ids)
+        room = MAX_ORPHANS - len(self._refused)
+        self._refused.update(dict.fromkeys(tuple(self._waiting)[:room]))
         self._waiting.clear()
-        self._strays.clear()
+        self._overflow_ids.clear()
         return ids
 
     def now_held(self, records: Iterable[RecordFacts]) -> None:
         """Forget records that were stored from any connection."""
         for record in records:
             self._waiting.pop(record.block, None)
-            self._given_up.pop(record.block, None)
-            self._strays.pop(record.id, None)
+            self._refused.pop(record.block, None)
+            self._overflow_ids.pop(record.id, None)
 
 
 add_aliases(globals())

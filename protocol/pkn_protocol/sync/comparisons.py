@@ -52,60 +52,60 @@ ComparisonMessage: TypeAlias = (
 COMPARISON_MESSAGES = (
     m.Compare, m.Same, m.Stale, m.Rows, m.MoreIds, m.Lacks, m.MoreRows, m.Groups, m.Parts,
 )  # fmt: skip
-_OF_RESPONDERS = (m.MoreRows, m.Groups, m.Parts)
+_MESSAGES_TO_RESPONDER = (m.MoreRows, m.Groups, m.Parts)
 
 
 @dataclass(slots=True, eq=False)
-class _Run:
+class _ActiveComparison:
     """A comparison in progress. Its messages wait during store reads and computations."""
 
     machine: Initiator | Responder
     query: RowsQuery
-    heard: int
+    last_activity: int
     busy: bool = False
-    held: list[m.Message] = field(default_factory=list)
+    queued_messages: list[m.Message] = field(default_factory=list)
 
 
 @value_class
-class _Root:
+class _RootJob:
     """A read of rows for the kept root, or for the peer's `compare` if given."""
 
     query: RowsQuery
     compare: m.Compare | None = None
-    whole: bool = True
+    reads_all_rows: bool = True
 
 
 @value_class
-class _ForRun:
-    run: _Run
+class _ComparisonJob:
+    comparison: _ActiveComparison
 
 
 class Comparisons:
     """One connection's comparisons, at most one started by each side."""
 
     def __init__(self, meeting: ConnectionInfo, agreement: Agreement, out: Outbox) -> None:
-        self._meeting = meeting
+        self._connection = meeting
         self._agreement = agreement
-        self._out = out
-        self._root = KeptRoot()
+        self._outbox = out
+        self._root_cache = KeptRoot()
         # Odd numbers are the dialling side's comparisons, even ones the other's.
         self._next_number = 1 if meeting.outbound else 2
-        self._own: _Run | None = None
-        self._other: _Run | None = None
-        self._jobs: dict[int, _Root | _ForRun] = {}
+        self._outgoing: _ActiveComparison | None = None
+        self._incoming: _ActiveComparison | None = None
+        self._jobs: dict[int, _RootJob | _ComparisonJob] = {}
         self._reading_root = False
-        self._begin_with_root = False
-        self._compare_waits: m.Compare | None = None
-        self._compare_early: m.Compare | None = None
+        self._start_awaits_root = False
+        self._compare_awaiting_root: m.Compare | None = None
+        self._throttled_compare: m.Compare | None = None
         self._answer_at = 0
-        self._may_begin = Allowance(BURST, ONE_IN_MS)
-        self._may_answer = Allowance(BURST, ONE_IN_MS)
-        self._due = False
+        self._start_limiter = Allowance(BURST, ONE_IN_MS)
+        self._answer_limiter = Allowance(BURST, ONE_IN_MS)
+        self._is_due = False
         self._not_before = 0
         self._next_check: int | None = None
-        self._stale = 0
-        self._behind = 0
-        self.is_owed = True
+        self._stale_count = 0
+        self._peer_behind_count = 0
+        self.is_pending = True
         """Whether a comparison with a reason has yet to end. The check of each minute has none."""
         self.want_was_lost = False
         """Whether the peer seems to have missed this side's want. The negotiation resends it."""
@@ -115,12 +115,13 @@ class Comparisons:
     @property
     def is_full(self) -> bool:
         return any(
-            run is not None and len(run.held) >= MAX_QUEUED_MESSAGES for run in (self._own, self._other)
+            comparison is not None and len(comparison.queued_messages) >= MAX_QUEUED_MESSAGES
+            for comparison in (self._outgoing, self._incoming)
         )
 
     def set_due(self, *, not_before: int = 0) -> None:
         """Compare as soon as possible after `not_before`."""
-        self._due = self.is_owed = True
+        self._is_due = self.is_pending = True
         self._not_before = max(self._not_before, not_before)
 
     def check_within(self, wait: int, now: int) -> None:
@@ -129,227 +130,238 @@ class Comparisons:
 
     def wants_changed(self) -> None:
         """Discard the kept root, since other rows are compared now."""
-        self._root.forget()
+        self._root_cache.forget()
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
-        self._root.change(changes, version)
+        self._root_cache.change(changes, version)
 
     def deadline(self) -> int | None:
         times = []
-        if self._own is not None:
-            times.append(self._own.heard + PATIENCE_MS)
-        elif self._due and self._agreement.ready and not self._begin_with_root:
+        if self._outgoing is not None:
+            times.append(self._outgoing.last_activity + PATIENCE_MS)
+        elif self._is_due and self._agreement.ready and not self._start_awaits_root:
             times.append(self._not_before)
-        if self._compare_early is not None:
+        if self._throttled_compare is not None:
             times.append(self._answer_at)
-        if self._next_check is not None and not self._due:
+        if self._next_check is not None and not self._is_due:
             times.append(self._next_check)
         return min(times, default=None)
 
     def work(self, now: int) -> None:
         """Abandon a stalled comparison, and start those that are due."""
-        if self._own is not None and now >= self._own.heard + PATIENCE_MS:
-            self._own = None
+        if self._outgoing is not None and now >= self._outgoing.last_activity + PATIENCE_MS:
+            self._outgoing = None
             self._next_check = now + COMPARE_EVERY_MS
         # A time this far ahead means that the clock was set back.
         if self._next_check is not None and not now < self._next_check <= now + COMPARE_EVERY_MS:
-            self._due = True
-        if self._compare_early is not None and now >= self._may_answer.earliest(now):
-            self._take_compare(self._compare_early, now)
-        if self._own is not None or self._begin_with_root or not self._due or now < self._not_before:
+            self._is_due = True
+        if self._throttled_compare is not None and now >= self._answer_limiter.earliest(now):
+            self._try_answer_compare(self._throttled_compare, now)
+        if (
+            self._outgoing is not None
+            or self._start_awaits_root
+            or not self._is_due
+            or now < self._not_before
+        ):
             return
-        earliest = self._may_begin.earliest(now)
+        earliest = self._start_limiter.earliest(now)
         if now < earliest:
             self._not_before = earliest
             return
         if not self._agreement.ready:
             # Wait for the peer's want, whose arrival calls this again.
             return
-        self._due = False
-        self._may_begin.take(now)
-        self._next_check = now + COMPARE_EVERY_MS if self._meeting.outbound else None
-        root = self._root.at(comparison_instant(now))
+        self._is_due = False
+        self._start_limiter.take(now)
+        self._next_check = now + COMPARE_EVERY_MS if self._connection.outbound else None
+        root = self._root_cache.at(comparison_instant(now))
         if root is None:
-            self._begin_with_root = True
+            self._start_awaits_root = True
             self._read_root(now)
         else:
-            self._begin(root, now)
+            self._start_comparison(root, now)
 
     def receive(self, message: ComparisonMessage, now: int) -> None:
         """Handle a comparison message. Raises ChannelError."""
         if isinstance(message, m.Compare):
             self._on_compare(message, now)
             return
-        run = self._other if isinstance(message, _OF_RESPONDERS) else self._own
-        if run is None or message.number != run.machine.number:
+        comparison = self._incoming if isinstance(message, _MESSAGES_TO_RESPONDER) else self._outgoing
+        if comparison is None or message.number != comparison.machine.number:
             # The message belongs to an abandoned comparison.
             return
-        run.heard = now
-        if run.busy:
-            run.held.append(message)
+        comparison.last_activity = now
+        if comparison.busy:
+            comparison.queued_messages.append(message)
         else:
-            self._do(run, run.machine.receive(message), now)
+            self._apply_effects(comparison, comparison.machine.receive(message), now)
 
     def answered(self, number: int, answer: RowsRead | IdsRead | Computed, now: int) -> None:
         """Handle the result of a read or computation. Raises ChannelError for the peer's fault."""
         job = self._jobs.pop(number, None)
         if isinstance(answer, Computed) and isinstance(answer.result, ChannelError):
             raise answer.result
-        if isinstance(job, _ForRun) and not self._is_current(job.run):
+        if isinstance(job, _ComparisonJob) and not self._is_current(job.comparison):
             return
         match job, answer:
-            case _Root(query), RowsRead():
-                self._compute(job, partial(roots_read, query, answer, whole=job.whole))
-            case _Root(), Computed(RootsRead() as roots):
-                self._roots_are_here(job, roots, now)
-            case _ForRun(run), RowsRead(table):
-                self._compute(job, partial(run.machine.own_rows, table))
-            case _ForRun(run), IdsRead(ids):
-                self._compute(job, partial(run.machine.own_ids, ids))
-            case _ForRun(run), Computed(tuple() as effects):
-                run.busy, run.heard = False, now
-                self._do(run, effects, now)
-                while run.held and not run.busy and self._is_current(run):
-                    self._do(run, run.machine.receive(run.held.pop(0)), now)
+            case _RootJob(query), RowsRead():
+                self._compute(job, partial(roots_read, query, answer, whole=job.reads_all_rows))
+            case _RootJob(), Computed(RootsRead() as roots):
+                self._on_roots_computed(job, roots, now)
+            case _ComparisonJob(comparison), RowsRead(table):
+                self._compute(job, partial(comparison.machine.own_rows, table))
+            case _ComparisonJob(comparison), IdsRead(ids):
+                self._compute(job, partial(comparison.machine.own_ids, ids))
+            case _ComparisonJob(comparison), Computed(tuple() as effects):
+                comparison.busy, comparison.last_activity = False, now
+                self._apply_effects(comparison, effects, now)
+                while comparison.queued_messages and not comparison.busy and self._is_current(comparison):
+                    self._apply_effects(
+                        comparison, comparison.machine.receive(comparison.queued_messages.pop(0)), now
+                    )
 
-    def _begin(self, root: ConnectionRoot, now: int) -> None:
+    def _start_comparison(self, root: ConnectionRoot, now: int) -> None:
         agreement = self._agreement
         machine = Initiator(
             self._next_number,
-            session=self._meeting.transcript,
+            session=self._connection.transcript,
             at=root.at,
-            mine=agreement.number,
-            yours=agreement.peer.number,
+            mine=agreement.want_number,
+            yours=agreement.peer_want.number,
             root=root,
         )
         self._next_number += 2
         self._not_before = now + MIN_INTERVAL_MS
-        self._own = _Run(machine, agreement.query(root.at), now)
-        self._out.send(machine.start())
+        self._outgoing = _ActiveComparison(machine, agreement.query(root.at), now)
+        self._outbox.send(machine.start())
 
     def _on_compare(self, compare: m.Compare, now: int) -> None:
-        if compare.at != comparison_instant(now) and not self._meeting.outbound:
+        if compare.at != comparison_instant(now) and not self._connection.outbound:
             # The clocks differ, so the peer's comparison may not bring all that counts here.
             self.check_within(0, now)
-        self._take_compare(compare, now)
+        self._try_answer_compare(compare, now)
 
-    def _take_compare(self, compare: m.Compare, now: int) -> None:
+    def _try_answer_compare(self, compare: m.Compare, now: int) -> None:
         # A new comparison ends the previous one.
-        self._other = self._compare_waits = self._compare_early = None
-        self._answer_at = self._may_answer.earliest(now)
+        self._incoming = self._compare_awaiting_root = self._throttled_compare = None
+        self._answer_at = self._answer_limiter.earliest(now)
         if now < self._answer_at:
-            self._compare_early = compare
+            self._throttled_compare = compare
             return
-        self._may_answer.take(now)
+        self._answer_limiter.take(now)
         if self._is_stale(compare):
-            self._out.send(m.Stale(compare.number))
+            self._outbox.send(m.Stale(compare.number))
             return
-        at = comparison_instant(now)
-        root = self._root.at(compare.at)
+        instant = comparison_instant(now)
+        root = self._root_cache.at(compare.at)
         if root is not None:
-            self._answer(compare, self._agreement.query(compare.at), root, now)
-        elif compare.at == at:
-            self._compare_waits = compare
+            self._answer_compare(compare, self._agreement.query(compare.at), root, now)
+        elif compare.at == instant:
+            self._compare_awaiting_root = compare
             self._read_root(now)
         else:
             # The clocks disagree on the hour, so read a root for this comparison alone.
-            self._read_rows(_Root(self._agreement.query(compare.at), compare))
+            self._read_rows(_RootJob(self._agreement.query(compare.at), compare))
 
     def _is_stale(self, compare: m.Compare) -> bool:
-        self._behind = 0 if compare.yours == self._agreement.number else self._behind + 1
-        self.want_was_lost |= self._behind >= STALE_OFTEN
-        return compare.mine != self._agreement.peer.number or compare.yours != self._agreement.number
+        self._peer_behind_count = (
+            0 if compare.yours == self._agreement.want_number else self._peer_behind_count + 1
+        )
+        self.want_was_lost |= self._peer_behind_count >= STALE_OFTEN
+        return (
+            compare.mine != self._agreement.peer_want.number or compare.yours != self._agreement.want_number
+        )
 
-    def _answer(self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, now: int) -> None:
+    def _answer_compare(self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, now: int) -> None:
         if self._is_stale(compare):
-            self._out.send(m.Stale(compare.number))
+            self._outbox.send(m.Stale(compare.number))
             return
-        machine = Responder(compare, session=self._meeting.transcript, root=root)
-        self._other = run = _Run(machine, query, now)
-        self._do(run, machine.start(), now)
+        machine = Responder(compare, session=self._connection.transcript, root=root)
+        self._incoming = comparison = _ActiveComparison(machine, query, now)
+        self._apply_effects(comparison, machine.start(), now)
 
     def _read_root(self, now: int) -> None:
         if not self._reading_root:
             self._reading_root = True
-            everything = self._agreement.query(comparison_instant(now))
-            query = self._root.ask(everything)
-            self._read_rows(_Root(query, whole=query is everything))
+            full_query = self._agreement.query(comparison_instant(now))
+            query = self._root_cache.ask(full_query)
+            self._read_rows(_RootJob(query, reads_all_rows=query is full_query))
 
-    def _roots_are_here(self, job: _Root, roots: RootsRead, now: int) -> None:
+    def _on_roots_computed(self, job: _RootJob, roots: RootsRead, now: int) -> None:
         if job.compare is not None:
-            whole = roots.even
+            combined = roots.even
             for part in roots.odd.values():
-                whole.add(part)
-            self._answer(job.compare, job.query, whole, now)
+                combined.add(part)
+            self._answer_compare(job.compare, job.query, combined, now)
             return
         self._reading_root = False
-        root = self._root.read(job.query, roots)
+        root = self._root_cache.read(job.query, roots)
         if root is None:
             # The compared rows changed meanwhile, or only some were read.
-            root = self._root.at(comparison_instant(now))
+            root = self._root_cache.at(comparison_instant(now))
         if root is None:
             self._read_root(now)
         else:
-            self._root_is_here(root, now)
+            self._on_root_ready(root, now)
 
-    def _root_is_here(self, root: ConnectionRoot, now: int) -> None:
-        if self._begin_with_root:
-            self._begin_with_root = False
-            self._begin(root, now)
-        compare, self._compare_waits = self._compare_waits, None
+    def _on_root_ready(self, root: ConnectionRoot, now: int) -> None:
+        if self._start_awaits_root:
+            self._start_awaits_root = False
+            self._start_comparison(root, now)
+        compare, self._compare_awaiting_root = self._compare_awaiting_root, None
         if compare is not None:
             if compare.at == root.at:
-                self._answer(compare, self._agreement.query(root.at), root, now)
+                self._answer_compare(compare, self._agreement.query(root.at), root, now)
             else:
-                self._take_compare(compare, now)
+                self._try_answer_compare(compare, now)
 
-    def _read_rows(self, job: _Root) -> None:
-        self._out.put(ReadRows(self._out.conn, self._job(job), job.query))
+    def _read_rows(self, job: _RootJob) -> None:
+        self._outbox.put(ReadRows(self._outbox.conn, self._register_job(job), job.query))
 
-    def _do(self, run: _Run, effects: Effects, now: int) -> None:
+    def _apply_effects(self, comparison: _ActiveComparison, effects: Effects, now: int) -> None:
         for effect in effects:
             match effect:
                 case NeedRows():
-                    run.busy = True
-                    number = self._job(_ForRun(run))
-                    self._out.put(ReadRows(self._out.conn, number, run.query))
+                    comparison.busy = True
+                    number = self._register_job(_ComparisonJob(comparison))
+                    self._outbox.put(ReadRows(self._outbox.conn, number, comparison.query))
                 case NeedIds(rows=rows):
-                    run.busy = True
-                    number = self._job(_ForRun(run))
-                    self._out.put(ReadIds(self._out.conn, number, rows, run.query))
+                    comparison.busy = True
+                    number = self._register_job(_ComparisonJob(comparison))
+                    self._outbox.put(ReadIds(self._outbox.conn, number, rows, comparison.query))
                 case Lacking() | Ended():
-                    self._end(run, effect, now)
+                    self._end_comparison(comparison, effect, now)
                 case _:
-                    self._out.send(effect)
+                    self._outbox.send(effect)
 
-    def _end(self, run: _Run, result: Lacking | Ended, now: int) -> None:
-        if run is self._own:
-            self._own = None
-        elif run is self._other:
-            self._other = None
+    def _end_comparison(self, comparison: _ActiveComparison, result: Lacking | Ended, now: int) -> None:
+        if comparison is self._outgoing:
+            self._outgoing = None
+        elif comparison is self._incoming:
+            self._incoming = None
         if result is Ended.STALE:
-            wait = min(MIN_INTERVAL_MS << min(self._stale, 16), COMPARE_EVERY_MS)
-            self._stale += 1
-            self.want_was_lost |= self._stale >= STALE_OFTEN
+            wait = min(MIN_INTERVAL_MS << min(self._stale_count, 16), COMPARE_EVERY_MS)
+            self._stale_count += 1
+            self.want_was_lost |= self._stale_count >= STALE_OFTEN
             self.set_due(not_before=now + wait)
             return
-        if run.query.at > now + REFUSED_AHEAD_MS:
+        if comparison.query.at > now + REFUSED_AHEAD_MS:
             # It lists records that this side would refuse. Its own comparison finds the others.
             return
-        self._stale = 0
-        self.is_owed &= self._due or self._begin_with_root or self._own is not None
+        self._stale_count = 0
+        self.is_pending &= self._is_due or self._start_awaits_root or self._outgoing is not None
         self.results.append(result)
 
-    def _compute(self, job: _Root | _ForRun, work: Callable[[], Effects | RootsRead]) -> None:
-        self._out.put(Compute(self._out.conn, self._job(job), work))
+    def _compute(self, job: _RootJob | _ComparisonJob, work: Callable[[], Effects | RootsRead]) -> None:
+        self._outbox.put(Compute(self._outbox.conn, self._register_job(job), work))
 
-    def _job(self, job: _Root | _ForRun) -> int:
-        number = self._out.number()
+    def _register_job(self, job: _RootJob | _ComparisonJob) -> int:
+        number = self._outbox.number()
         self._jobs[number] = job
         return number
 
-    def _is_current(self, run: _Run) -> bool:
-        return run is self._own or run is self._other
+    def _is_current(self, comparison: _ActiveComparison) -> bool:
+        return comparison is self._outgoing or comparison is self._incoming
 
 
 add_aliases(globals())

@@ -32,7 +32,7 @@ NOT_STORED_MS = 5000
 """Delay before retrying a failed write, as on a full disk. It doubles each time."""
 MAX_STORE_RETRY_MS = 60_000
 UNKNOWN_DEVICE = "its device is not known"
-_REASON_CHARS = 200
+_MAX_REASON_CHARS = 200
 
 
 class Download:
@@ -50,33 +50,33 @@ class Download:
         comparisons: Comparisons,
         out: Outbox,
     ) -> None:
-        self.records = 0
+        self.received_count = 0
         """Number of records received."""
-        self._meeting = meeting
+        self._connection = meeting
         self._shared = shared
         self._agreement = agreement
         self._comparisons = comparisons
-        self._out = out
+        self._outbox = out
         self._queue = FetchQueue(shared.claims)
         self._arrivals = Arrivals()
         self._orphans = Orphans()
         self._device_is_stored = False
         self._store_device_at: int | None = None
-        self._store_again = NOT_STORED_MS
+        self._store_retry_ms = NOT_STORED_MS
         self._in_round = False
         self._rounds = 0
         self._refuse_orphans_after = 0
         self._compare_again = False
-        self._fruitless = 0
+        self._fruitless_rounds = 0
 
     @property
     def is_full(self) -> bool:
-        return self._arrivals.count > MAX_UNSTORED_RECORDS
+        return self._arrivals.unstored_count > MAX_UNSTORED_RECORDS
 
     @property
     def is_busy(self) -> bool:
         """Whether records are being fetched or stored."""
-        return not self._queue.idle or self._arrivals.count > 0
+        return not self._queue.idle or self._arrivals.unstored_count > 0
 
     @property
     def progress(self) -> Progress:
@@ -84,7 +84,7 @@ class Download:
 
     def start(self) -> None:
         """Store the peer's `device` record, which is needed to check its other records."""
-        self._arrivals.put([self._meeting.device_block], ArrivalMode.FETCHED, ordered=True)
+        self._arrivals.put([self._connection.device_block], ArrivalMode.FETCHED, ordered=True)
 
     def end(self) -> None:
         self._queue.end()
@@ -94,14 +94,14 @@ class Download:
         # Check the author's hash first, so that unwanted records cost no decoding.
         author = self._agreement.author_of(push.author)
         if author is not None:
-            self.records += len(push.blocks)
+            self.received_count += len(push.blocks)
             self._arrivals.put(push.blocks, ArrivalMode.PUSHED, ordered=True)
         return author
 
     def replied(self, number: int, records: m.Records, now: int) -> None:
         standing = self._queue.replied(number, len(records.blocks), now, more=records.more)
         if standing is not None:
-            self.records += len(records.blocks)
+            self.received_count += len(records.blocks)
             self._arrivals.put(records.blocks, ArrivalMode.FETCHED, ordered=standing)
 
     def request_failed(self, number: int) -> None:
@@ -114,24 +114,24 @@ class Download:
     def stored(self, number: int, outcome: Stored) -> bool:
         """Handle a batch's outcome, and tell whether it made the peer's device known."""
         self._arrivals.stored(number)
-        self._store_again = NOT_STORED_MS
+        self._store_retry_ms = NOT_STORED_MS
         is_first, self._device_is_stored = not self._device_is_stored, True
         for reason, ids in outcome.refused.items():
             # Floor and instant keep these out of comparisons. A refusal would outlast a lowered floor or a
             # corrected clock, and thousands end the connection.
             if reason not in (BELOW_FLOOR, TOO_FAR_AHEAD):
                 self._refuse(ids, reason)
-        own = self._meeting.pair.hash(self._meeting.author)
+        peer_hash = self._connection.pair.hash(self._connection.author)
         for part in in_parts(outcome.retractions):
-            self._out.send(m.Push(own, part))
+            self._outbox.send(m.Push(peer_hash, part))
         self._wait_for_devices(outcome.unknown)
         if outcome.fault is not None:
-            self._out.close(outcome.fault.code, outcome.fault.reason)
+            self._outbox.close(outcome.fault.code, outcome.fault.reason)
         return is_first
 
     def not_stored(self, number: int, now: int) -> None:
-        wait = self._store_again
-        self._store_again = min(2 * wait, MAX_STORE_RETRY_MS)
+        wait = self._store_retry_ms
+        self._store_retry_ms = min(2 * wait, MAX_STORE_RETRY_MS)
         self._arrivals.stored(number)
         if not self._device_is_stored:
             self._store_device_at = now + wait
@@ -144,7 +144,7 @@ class Download:
         self._orphans.now_held(records)
         if any(record.standing for record in records):
             self._arrivals.put(self._orphans.try_again(), ArrivalMode.PUSHED, ordered=True)
-            self._store_next()
+            self._store_next_batches()
 
     def horizon_changed(self) -> None:
         """Stop fetching authors who are no longer wanted. The fetches of a paused author are finished."""
@@ -165,8 +165,8 @@ class Download:
     def work(self, now: int) -> None:
         """Advance the round by taking results, storing and fetching."""
         self._take_results()
-        self._store_next()
-        self._fetch_next(now)
+        self._store_next_batches()
+        self._send_next_fetches(now)
         if self._in_round and not self.is_busy:
             self._end_round(now)
 
@@ -179,51 +179,51 @@ class Download:
                 self._queue.lacking(result.rows, self._agreement.author_of, distances)
                 self._compare_again |= result.partial
 
-    def _store_next(self) -> None:
-        first = self._queue.standing_under_way
+    def _store_next_batches(self) -> None:
+        is_fetching_standing = self._queue.standing_under_way
         while True:
-            number = self._out.number()
-            blocks = self._arrivals.next_batch(number, only_ordered=first)
+            number = self._outbox.number()
+            blocks = self._arrivals.next_batch(number, only_ordered=is_fetching_standing)
             if blocks is None:
                 return
-            self._out.put(StoreBatch(self._out.conn, number, blocks, self._agreement.wanted.keys()))
+            self._outbox.put(StoreBatch(self._outbox.conn, number, blocks, self._agreement.wanted.keys()))
 
-    def _fetch_next(self, now: int) -> None:
+    def _send_next_fetches(self, now: int) -> None:
         while True:
-            room = MAX_UNSTORED_RECORDS - self._arrivals.count - self._queue.requested
-            number = self._out.number()
+            room = MAX_UNSTORED_RECORDS - self._arrivals.unstored_count - self._queue.requested
+            number = self._outbox.number()
             fetch = self._queue.next_fetch(number, now, room)
             if fetch is None:
                 return
-            self._out.put(Request(self._out.conn, number, fetch))
+            self._outbox.put(Request(self._outbox.conn, number, fetch))
 
     def _end_round(self, now: int) -> None:
         queue = self._queue
         self._in_round = False
         self._rounds += 1
-        is_complete = not (queue.passed_over or queue.was_asked)
+        is_complete = not (queue.left_to_other_peer or queue.left_to_graft)
         if self._orphans.waits and self._rounds >= self._refuse_orphans_after and is_complete:
             # All the peer's records were fetched, and none names the owners of these devices.
             self._refuse(self._orphans.give_up(), UNKNOWN_DEVICE)
         if self._compare_again:
             self._compare_again = False
             self._comparisons.set_due()
-        elif queue.passed_over:
-            self._comparisons.check_within(PASSED_OVER_MS << self._fruitless, now)
-        elif queue.was_asked:
+        elif queue.left_to_other_peer:
+            self._comparisons.check_within(PASSED_OVER_MS << self._fruitless_rounds, now)
+        elif queue.left_to_graft:
             self._comparisons.set_due(not_before=now + ASKED_MS)
-        if queue.passed_over and not queue.came:
-            self._fruitless = min(self._fruitless + 1, MAX_BACKOFF_DOUBLINGS)
+        if queue.left_to_other_peer and not queue.received_since_comparison:
+            self._fruitless_rounds = min(self._fruitless_rounds + 1, MAX_BACKOFF_DOUBLINGS)
         else:
-            self._fruitless = 0
+            self._fruitless_rounds = 0
         queue.end_round()
-        self._out.put(InStep(self._out.conn))
+        self._outbox.put(InStep(self._outbox.conn))
 
     def _wait_for_devices(self, blocks: Sequence[bytes]) -> None:
-        waited = self._orphans.waits
+        was_waiting = self._orphans.waits
         if not self._orphans.add(blocks):
             return
-        if not waited:
+        if not was_waiting:
             # The current round may have started before the peer knew the device.
             self._refuse_orphans_after = self._rounds + (2 if self._in_round else 1)
         # Their devices are standing records, which a comparison finds.
@@ -232,7 +232,9 @@ class Download:
     def _refuse(self, ids: Sequence[Cid], reason: str) -> None:
         self._agreement.refuse_here(ids)
         for at in range(0, len(ids), m.MAX_FETCHED_RECORDS):
-            self._out.send(m.Refused(tuple(ids[at : at + m.MAX_FETCHED_RECORDS]), reason[:_REASON_CHARS]))
+            self._outbox.send(
+                m.Refused(tuple(ids[at : at + m.MAX_FETCHED_RECORDS]), reason[:_MAX_REASON_CHARS])
+            )
 
 
 add_aliases(globals())

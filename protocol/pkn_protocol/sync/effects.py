@@ -106,7 +106,8 @@ class Compute:
 class ReadRecords:
     """A read of records in the peer's scopes; answered with `RecordsRead`.
 
-    `devices` adds the authors' `device` records. `bare` are the scopes of which the peer has only the key.
+    `devices` adds the authors' `device` records. `bare_scopes` are the scopes of which the peer has only the
+    key.
     """
 
     conn: ConnectionId
@@ -115,7 +116,7 @@ class ReadRecords:
     named: tuple[tuple[AuthorId, tuple[ShortId, ...]], ...]
     devices: bool
     scopes: frozenset[bytes]
-    bare: frozenset[bytes] = frozenset()
+    bare_scopes: frozenset[bytes] = frozenset()
 
 
 @value_class

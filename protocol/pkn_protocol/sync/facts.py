@@ -57,17 +57,17 @@ class Horizon:
     paused: frozenset[AuthorId] = frozenset()
     partners: Partners = field(default_factory=Partners)
 
-    def is_of_lead(self, record: RecordFacts) -> bool:
+    def is_lead_record(self, record: RecordFacts) -> bool:
         """Tell whether a record is public, and by a person beyond the horizon whom a partner has named."""
         if record.scope != PUBLIC_SCOPE or record.author == self.me or record.author in self.distances:
             return False
-        return any(record.author in leads for leads in self.partners.lists.values())
+        return any(record.author in leads for leads in self.partners.lead_lists.values())
 
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
         """Return authors who may have lost records, by leaving the horizon or a list, a block or a floor."""
-        lists = self.partners.lists
+        lists = self.partners.lead_lists
         unlisted = (
-            leads.difference(lists.get(partner, ())) for partner, leads in before.partners.lists.items()
+            leads.difference(lists.get(partner, ())) for partner, leads in before.partners.lead_lists.items()
         )
         return {
             *chain.from_iterable(unlisted),
@@ -83,7 +83,7 @@ class Circle:
 
     `members`: all beside the owner, None if only the owner knows them. In an `open` circle every member
     writes, so that members want each other's records, and those of `former` members. An `ended` epoch may
-    be from before a change of members. A `bare` key came from an own device, without that change.
+    be from before a change of members. A `has_bare_key` key came from an own device, without that change.
     """
 
     key: EpochKey
@@ -92,7 +92,7 @@ class Circle:
     open: bool = False
     former: frozenset[AuthorId] = frozenset()
     ended: bool = False
-    bare: bool = False
+    has_bare_key: bool = False
 
     def may_include(self, author: AuthorId) -> bool:
         """Tell whether a person can hold the key."""
@@ -148,10 +148,10 @@ class RowsQuery:
 
     def covers(self, scope: bytes, author: AuthorId) -> bool:
         """Tell whether a scope is among `scopes_of`, which has hundreds in an old circle."""
-        return scope in self._scopes_of_all or scope in self.scopes.get(author, ())
+        return scope in self._common_scopes or scope in self.scopes.get(author, ())
 
     @cached_property
-    def _scopes_of_all(self) -> frozenset[bytes]:
+    def _common_scopes(self) -> frozenset[bytes]:
         return frozenset((PUBLIC_SCOPE, *self.open_scopes))
 
 

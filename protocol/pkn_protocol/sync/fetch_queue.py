@@ -41,89 +41,94 @@ class Claims:
 
     def __init__(self) -> None:
         # In order of expiry.
-        self._until: OrderedDict[Name, int] = OrderedDict()
-        self._come: OrderedDict[Name, int] = OrderedDict()
-        self._asked: OrderedDict[Name, int] = OrderedDict()
+        self._claim_expiry: OrderedDict[Name, int] = OrderedDict()
+        self._recently_received: OrderedDict[Name, int] = OrderedDict()
+        self._grafted_at: OrderedDict[Name, int] = OrderedDict()
 
     def is_claimed(self, name: Name, now: int) -> bool:
         """Tell whether a record is being fetched."""
-        return self._until.get(name, 0) > now
+        return self._claim_expiry.get(name, 0) > now
 
     def came(self, records: Iterable[tuple[AuthorId, Cid]], now: int) -> None:
         """Note records that were stored from any connection."""
         for author, cid in records:
-            self._come[(author, short_id(cid))] = now + COME_MS
-        while self._come:
-            name, until = next(iter(self._come.items()))
-            if until > now and len(self._come) <= MAX_RECENT_RECORDS:
+            self._recently_received[(author, short_id(cid))] = now + COME_MS
+        while self._recently_received:
+            name, expiry = next(iter(self._recently_received.items()))
+            if expiry > now and len(self._recently_received) <= MAX_RECENT_RECORDS:
                 break
-            del self._come[name]
+            del self._recently_received[name]
 
     def has_come(self, name: Name, now: int) -> bool:
         """Tell whether a record arrived recently, perhaps after a comparison."""
-        return self._come.get(_by_short(name), 0) > now
+        return self._recently_received.get(_to_short_name(name), 0) > now
 
     def asked(self, author: AuthorId, shorts: Iterable[ShortId], now: int) -> None:
         """Note records requested from a neighbour that announced them."""
-        while self._asked and next(iter(self._asked.values())) + CLAIM_MS <= now:
-            self._asked.popitem(last=False)
+        while self._grafted_at and next(iter(self._grafted_at.values())) + CLAIM_MS <= now:
+            self._grafted_at.popitem(last=False)
         for short in shorts:
             # An overflow causes extra fetches, never missed ones.
-            if len(self._asked) < MAX_GRAFTED_RECORDS:
-                self._asked.setdefault((author, short), now)
+            if len(self._grafted_at) < MAX_GRAFTED_RECORDS:
+                self._grafted_at.setdefault((author, short), now)
 
     def is_asked(self, name: Name, now: int) -> bool:
         """Tell whether a graft is about to bring a record."""
-        return bool(self._asked) and self._asked.get(_by_short(name), now - ASKED_MS) + ASKED_MS > now
+        return (
+            bool(self._grafted_at)
+            and self._grafted_at.get(_to_short_name(name), now - ASKED_MS) + ASKED_MS > now
+        )
 
     def claim(self, name: Name, now: int) -> bool:
         """Claim a record. Return False if it is already claimed."""
-        while self._until:
-            oldest = next(iter(self._until))
-            if self._until[oldest] > now:
+        while self._claim_expiry:
+            oldest = next(iter(self._claim_expiry))
+            if self._claim_expiry[oldest] > now:
                 break
-            del self._until[oldest]
-        if name in self._until:
+            del self._claim_expiry[oldest]
+        if name in self._claim_expiry:
             return False
-        self._until[name] = now + CLAIM_MS
+        self._claim_expiry[name] = now + CLAIM_MS
         return True
 
     def forget(self, authors: Collection[AuthorId]) -> None:
         """Forget these authors' deleted records, so that they can be fetched again."""
         if authors:
-            self._come.clear()
-            self._until = OrderedDict(one for one in self._until.items() if one[0][0] not in authors)
+            self._recently_received.clear()
+            self._claim_expiry = OrderedDict(
+                claim for claim in self._claim_expiry.items() if claim[0][0] not in authors
+            )
 
     def clear(self) -> None:
         """Drop all claims."""
-        self._until.clear()
-        self._asked.clear()
+        self._claim_expiry.clear()
+        self._grafted_at.clear()
 
     def release(self, names: Iterable[Name]) -> None:
         for name in names:
-            self._until.pop(name, None)
+            self._claim_expiry.pop(name, None)
 
 
-def _by_short(name: Name) -> Name:
+def _to_short_name(name: Name) -> Name:
     author, ref = name
     return (author, short_id(Cid(ref))) if len(ref) == CID_BYTES else name
 
 
 @dataclass(slots=True)
-class _Wanted:
+class _MissingRow:
     author: AuthorId
-    hashed: bytes
+    author_hash: bytes
     standing: bool
-    names: Sequence[ShortId | Cid]
-    at: int = 0
+    ids: Sequence[ShortId | Cid]
+    next_index: int = 0
 
 
 @dataclass(slots=True)
-class _UnderWay:
+class _OpenRequest:
     names: list[Name]
     standing: bool
-    blocks: int
-    until: int
+    received_count: int
+    deadline: int
 
 
 class FetchQueue:
@@ -131,40 +136,44 @@ class FetchQueue:
 
     def __init__(self, claims: Claims) -> None:
         self._claims = claims
-        self._queue: deque[_Wanted] = deque()
-        self._queued = 0
-        self._under_way: dict[int, _UnderWay] = {}
-        self._answered: deque[Name] = deque(maxlen=MAX_RECENT_RECORDS)
+        self._queue: deque[_MissingRow] = deque()
+        self._queued_count = 0
+        self._open_requests: dict[int, _OpenRequest] = {}
+        self._answered_claims: deque[Name] = deque(maxlen=MAX_RECENT_RECORDS)
         """The newest claims of answered requests. Their records may still fail to be stored."""
-        self._come = 0
-        self.came = 0
+        self._received_in_round = 0
+        self.received_since_comparison = 0
         """Records received since the last comparison."""
-        self.passed_over = False
+        self.left_to_other_peer = False
         """Whether a record was left to another connection. A comparison must check that it arrived."""
-        self.was_asked = False
+        self.left_to_graft = False
         """Whether a record was left to a graft."""
 
     @property
     def idle(self) -> bool:
-        return not self._queue and not self._under_way
+        return not self._queue and not self._open_requests
 
     @property
     def standing_under_way(self) -> bool:
         """Whether standing records, which others may depend on, are being fetched."""
-        return any(one.standing for one in self._under_way.values())
+        return any(request.standing for request in self._open_requests.values())
 
     @property
     def requested(self) -> int:
         """Number of records requested but not received."""
-        return sum(max(0, len(one.names) - one.blocks) for one in self._under_way.values())
+        return sum(
+            max(0, len(request.names) - request.received_count) for request in self._open_requests.values()
+        )
 
     @property
     def progress(self) -> Progress:
         """Progress since the last `end_round`."""
-        return Progress(self._come, self._come + self._queued + self.requested)
+        return Progress(
+            self._received_in_round, self._received_in_round + self._queued_count + self.requested
+        )
 
     def deadline(self) -> int | None:
-        return min((one.until for one in self._under_way.values()), default=None)
+        return min((request.deadline for request in self._open_requests.values()), default=None)
 
     def lacking(
         self,
@@ -176,104 +185,113 @@ class FetchQueue:
 
         Standing records come first, then the nearest authors, newest records first.
         """
-        self.came = 0
-        found: list[tuple[tuple[bool, int, int], _Wanted]] = []
+        self.received_since_comparison = 0
+        prioritised: list[tuple[tuple[bool, int, int], _MissingRow]] = []
         for row in rows:
             author = author_of(row.author)
             if author is not None:
                 standing = row.period == STANDING_PERIOD
-                near = distances.get(author, max(distances.values(), default=0) + 1)
-                entry = _Wanted(author, row.author, standing, row.ids)
-                found.append(((not standing, near, -row.period), entry))
-        found.sort(key=lambda one: one[0])
-        self._queue = deque(entry for _, entry in found)
-        self._queued = sum(len(entry.names) for entry in self._queue)
+                distance = distances.get(author, max(distances.values(), default=0) + 1)
+                missing_row = _MissingRow(author, row.author, standing, row.ids)
+                prioritised.append(((not standing, distance, -row.period), missing_row))
+        prioritised.sort(key=lambda pair: pair[0])
+        self._queue = deque(missing_row for _, missing_row in prioritised)
+        self._queued_count = sum(len(missing_row.ids) for missing_row in self._queue)
 
-    def drop_unwanted(self, wanted: Collection[AuthorId]) -> None:
+    def drop_unwanted(self, wanted_authors: Collection[AuthorId]) -> None:
         """Take other authors out of the queue. Thousands of refused records would end the connection."""
-        self._queue = deque(entry for entry in self._queue if entry.author in wanted)
-        self._queued = sum(len(entry.names) - entry.at for entry in self._queue)
+        self._queue = deque(
+            missing_row for missing_row in self._queue if missing_row.author in wanted_authors
+        )
+        self._queued_count = sum(len(missing_row.ids) - missing_row.next_index for missing_row in self._queue)
 
     def next_fetch(self, number: int, now: int, most: int) -> Fetch | None:
         """Return a request for up to `most` records, or None if enough are open or none is needed."""
-        if len(self._under_way) >= MAX_CONCURRENT_FETCHES or most <= 0:
+        if len(self._open_requests) >= MAX_CONCURRENT_FETCHES or most <= 0:
             return None
         ids: list[Cid] = []
         shorts: dict[bytes, list[ShortId]] = {}
         names: list[Name] = []
         standing = bool(self._queue) and self._queue[0].standing
-        for entry, name in self._take(min(most, MAX_FETCHED_RECORDS), standing, now):
-            names.append((entry.author, name))
-            if len(name) == CID_BYTES:
-                ids.append(Cid(name))
+        for missing_row, record_id in self._claim_next(min(most, MAX_FETCHED_RECORDS), standing, now):
+            names.append((missing_row.author, record_id))
+            if len(record_id) == CID_BYTES:
+                ids.append(Cid(record_id))
             else:
-                shorts.setdefault(entry.hashed, []).append(ShortId(name))
+                shorts.setdefault(missing_row.author_hash, []).append(ShortId(record_id))
         if not names:
             return None
-        self._under_way[number] = _UnderWay(names, standing, 0, now + PATIENCE_MS)
-        return Fetch(tuple(ids), shorts=tuple(ShortIds(a, tuple(found)) for a, found in shorts.items()))
+        self._open_requests[number] = _OpenRequest(names, standing, 0, now + PATIENCE_MS)
+        return Fetch(
+            tuple(ids),
+            shorts=tuple(
+                ShortIds(author_hash, tuple(short_ids)) for author_hash, short_ids in shorts.items()
+            ),
+        )
 
     def replied(self, number: int, blocks: int, now: int, *, more: bool) -> bool | None:
         """Count a reply's blocks, and tell whether they are standing. Return None for an unknown request."""
-        request = self._under_way.get(number)
+        request = self._open_requests.get(number)
         if request is None:
             return None
-        request.blocks += blocks
-        self._come += blocks
-        self.came += blocks
-        request.until = now + PATIENCE_MS
+        request.received_count += blocks
+        self._received_in_round += blocks
+        self.received_since_comparison += blocks
+        request.deadline = now + PATIENCE_MS
         if not more:
-            del self._under_way[number]
-            self._answered += request.names
+            del self._open_requests[number]
+            self._answered_claims += request.names
         return request.standing
 
     def failed(self, number: int) -> bool:
         """Release a failed request's claims. Return False if it was not open."""
-        request = self._under_way.pop(number, None)
+        request = self._open_requests.pop(number, None)
         if request is None:
             return False
         self._claims.release(request.names)
-        self.passed_over = True
+        self.left_to_other_peer = True
         return True
 
     def overdue(self, now: int) -> list[int]:
-        return [number for number, one in self._under_way.items() if one.until <= now]
+        return [number for number, request in self._open_requests.items() if request.deadline <= now]
 
     def end_round(self) -> None:
         """End a round whose records are stored. Other peers may be asked for the rest."""
-        self._claims.release(self._answered)
-        self._answered.clear()
-        self._come = 0
-        self.passed_over = self.was_asked = False
+        self._claims.release(self._answered_claims)
+        self._answered_claims.clear()
+        self._received_in_round = 0
+        self.left_to_other_peer = self.left_to_graft = False
 
     def end(self) -> None:
         """Release all claims, since the connection and its unstored records are gone."""
-        for number in list(self._under_way):
+        for number in list(self._open_requests):
             self.failed(number)
         self._queue.clear()
-        self._queued = 0
+        self._queued_count = 0
         self.end_round()
 
-    def _take(self, most: int, standing: bool, now: int) -> Iterator[tuple[_Wanted, ShortId | Cid]]:
+    def _claim_next(
+        self, limit: int, standing: bool, now: int
+    ) -> Iterator[tuple[_MissingRow, ShortId | Cid]]:
         # Request standing records separately, since storing the others needs their devices.
-        while most and self._queue and self._queue[0].standing is standing:
-            entry = self._queue[0]
-            if entry.at == len(entry.names):
+        while limit and self._queue and self._queue[0].standing is standing:
+            missing_row = self._queue[0]
+            if missing_row.next_index == len(missing_row.ids):
                 self._queue.popleft()
                 continue
-            name = entry.names[entry.at]
-            entry.at += 1
-            self._queued -= 1
-            if self._claims.has_come((entry.author, name), now):
+            record_id = missing_row.ids[missing_row.next_index]
+            missing_row.next_index += 1
+            self._queued_count -= 1
+            if self._claims.has_come((missing_row.author, record_id), now):
                 continue
-            if self._claims.is_asked((entry.author, name), now):
-                self.was_asked = True
-            elif self._claims.claim((entry.author, name), now):
-                most -= 1
-                yield entry, name
+            if self._claims.is_asked((missing_row.author, record_id), now):
+                self.left_to_graft = True
+            elif self._claims.claim((missing_row.author, record_id), now):
+                limit -= 1
+                yield missing_row, record_id
             else:
-                self.passed_over = True
-        while self._queue and self._queue[0].at == len(self._queue[0].names):
+                self.left_to_other_peer = True
+        while self._queue and self._queue[0].next_index == len(self._queue[0].ids):
             self._queue.popleft()
 
 

@@ -24,36 +24,40 @@ class KeptRoot:
     """A cached root, empty until the first `read`. Changes must arrive in version order."""
 
     def __init__(self) -> None:
-        self._whole: ConnectionRoot | None = None
-        self._odd: dict[AuthorId, ConnectionRoot] = {}
-        self._spoilt: set[AuthorId] = set()
+        self._total_root: ConnectionRoot | None = None
+        self._odd_roots: dict[AuthorId, ConnectionRoot] = {}
+        self._stale_authors: set[AuthorId] = set()
         self._version = 0
-        self._everything: RowsQuery | None = None
-        self._asked: RowsQuery | None = None
-        self._late: list[tuple[Sequence[RowChange], int]] = []
-        self._late_count = 0
+        self._full_query: RowsQuery | None = None
+        self._pending_query: RowsQuery | None = None
+        self._buffered_changes: list[tuple[Sequence[RowChange], int]] = []
+        self._buffered_count = 0
 
     def at(self, instant: int) -> ConnectionRoot | None:
         """Return the root at an instant, or None if it needs a read. Take its digest at once."""
-        if self._whole is None or self._whole.at != instant or self._spoilt:
+        if self._total_root is None or self._total_root.at != instant or self._stale_authors:
             return None
-        return self._whole
+        return self._total_root
 
     def forget(self) -> None:
         """Discard the root and any read in progress."""
-        self._whole, self._odd, self._spoilt = None, {}, set()
-        self._asked, self._late, self._late_count = None, [], 0
+        self._total_root, self._odd_roots, self._stale_authors = None, {}, set()
+        self._pending_query, self._buffered_changes, self._buffered_count = None, [], 0
 
     def ask(self, everything: RowsQuery) -> RowsQuery:
         """Return the part of `everything` that must be read to know the root."""
         query = everything
-        if self._whole is not None and self._whole.at == everything.at:
-            spoilt = {a: everything.authors[a] for a in self._spoilt if a in everything.authors}
-            query = replace(everything, authors=spoilt)
+        if self._total_root is not None and self._total_root.at == everything.at:
+            stale_authors = {
+                author: everything.authors[author]
+                for author in self._stale_authors
+                if author in everything.authors
+            }
+            query = replace(everything, authors=stale_authors)
         else:
             self.forget()
-            self._everything = everything
-        self._asked, self._late, self._late_count = query, [], 0
+            self._full_query = everything
+        self._pending_query, self._buffered_changes, self._buffered_count = query, [], 0
         return query
 
     def read(self, query: RowsQuery, roots: RootsRead) -> ConnectionRoot | None:
@@ -61,65 +65,72 @@ class KeptRoot:
 
         A full read is returned even if an unknown version or too many changes prevent caching it.
         """
-        if query is not self._asked:
+        if query is not self._pending_query:
             return None
-        late, kept = self._late, roots.version is not None and self._late_count <= MAX_BUFFERED_CHANGES
-        self._asked, self._late, self._late_count = None, [], 0
-        if self._whole is None:
-            whole = ConnectionRoot(query.at)
+        buffered, can_cache = (
+            self._buffered_changes,
+            roots.version is not None and self._buffered_count <= MAX_BUFFERED_CHANGES,
+        )
+        self._pending_query, self._buffered_changes, self._buffered_count = None, [], 0
+        if self._total_root is None:
+            total_root = ConnectionRoot(query.at)
             for part in (roots.even, *roots.odd.values()):
-                whole.add(part)
-            if kept:
-                root = ConnectionRoot(whole.at)
-                root.add(whole)
-                self._whole, self._version, self._odd = root, roots.version or 0, dict(roots.odd)
-                for changes, version in late:
+                total_root.add(part)
+            if can_cache:
+                root = ConnectionRoot(total_root.at)
+                root.add(total_root)
+                self._total_root, self._version, self._odd_roots = root, roots.version or 0, dict(roots.odd)
+                for changes, version in buffered:
                     self.change(changes, version)
             else:
                 self.forget()
-            return whole
-        if not kept:
+            return total_root
+        if not can_cache:
             self.forget()
             return None
         for author, root in roots.odd.items():
-            self._odd[author] = root
-            self._whole.add(root)
-        self._spoilt -= query.authors.keys()
-        for changes, version in late:
+            self._odd_roots[author] = root
+            self._total_root.add(root)
+        self._stale_authors -= query.authors.keys()
+        for changes, version in buffered:
             if version > (roots.version or 0):
-                self._spoil([change.name.author for change in changes if change.name.author in self._odd])
+                self._invalidate_authors(
+                    [change.name.author for change in changes if change.name.author in self._odd_roots]
+                )
         return self.at(query.at)
 
     def change(self, changes: Sequence[RowChange], version: int) -> None:
         """Apply the row changes that concern this connection."""
-        if self._asked is not None and self._late_count <= MAX_BUFFERED_CHANGES:
-            self._late.append((changes, version))
-            self._late_count += len(changes)
-        compared = self._everything
-        if self._whole is None or compared is None or version <= self._version:
+        if self._pending_query is not None and self._buffered_count <= MAX_BUFFERED_CHANGES:
+            self._buffered_changes.append((changes, version))
+            self._buffered_count += len(changes)
+        full_query = self._full_query
+        if self._total_root is None or full_query is None or version <= self._version:
             return
         self._version = version
         for change in changes:
             scope, author, period = change.name
-            if author not in compared.authors or author in self._spoilt:
+            if author not in full_query.authors or author in self._stale_authors:
                 continue
-            if not compared.covers(scope, author):
+            if not full_query.covers(scope, author):
                 continue
-            if author in self._odd:
-                self._spoil([author])
+            if author in self._odd_roots:
+                self._invalidate_authors([author])
             elif change.even:
-                self._whole.replace_row((scope, compared.pair.hash(author), period), change.old, change.new)
+                self._total_root.replace_row(
+                    (scope, full_query.pair.hash(author), period), change.old, change.new
+                )
             else:
                 # The author's other rows cannot be subtracted from the common root without a read.
                 self.forget()
                 return
 
-    def _spoil(self, authors: Collection[AuthorId]) -> None:
+    def _invalidate_authors(self, authors: Collection[AuthorId]) -> None:
         for author in authors:
-            root = self._odd.pop(author, None)
-            if root is not None and self._whole is not None:
-                self._whole.take(root)
-                self._spoilt.add(author)
+            root = self._odd_roots.pop(author, None)
+            if root is not None and self._total_root is not None:
+                self._total_root.take(root)
+                self._stale_authors.add(author)
 
 
 @value_class
@@ -134,19 +145,19 @@ class RootsRead:
 def roots_read(query: RowsQuery, answer: RowsRead, *, whole: bool) -> RootsRead:
     """Compute roots, in up to 0.1 s for 10,000 authors. `whole` means that all rows were read."""
     if whole:
-        odd = {a for a, floor in query.authors.items() if floor is not None} | answer.uneven
-        odd |= {name.author for name in query.refused}
-        odd &= query.authors.keys()
+        odd_authors = {author for author, floor in query.authors.items() if floor is not None} | answer.uneven
+        odd_authors |= {name.author for name in query.refused}
+        odd_authors &= query.authors.keys()
     else:
-        odd = set(query.authors)
-    even: dict[Key, RowSum] = {}
-    parts: dict[AuthorId, dict[Key, RowSum]] = {author: {} for author in odd}
-    hashes = {query.pair.hash(author): author for author in odd}
+        odd_authors = set(query.authors)
+    even_rows: dict[Key, RowSum] = {}
+    odd_rows: dict[AuthorId, dict[Key, RowSum]] = {author: {} for author in odd_authors}
+    odd_by_hash = {query.pair.hash(author): author for author in odd_authors}
     for key, row in answer.table.items():
-        author = hashes.get(key[1])
-        (even if author is None else parts[author])[key] = row
-    roots = {author: root_of(rows, query.at) for author, rows in parts.items()}
-    return RootsRead(root_of(even, query.at), roots, answer.version)
+        author = odd_by_hash.get(key[1])
+        (even_rows if author is None else odd_rows[author])[key] = row
+    roots = {author: root_of(rows, query.at) for author, rows in odd_rows.items()}
+    return RootsRead(root_of(even_rows, query.at), roots, answer.version)
 
 
 add_aliases(globals())

@@ -38,15 +38,15 @@ class Shared:
     def wanted_from(self, author: AuthorId) -> Wanted:
         """Return the authors wanted from a peer. Near peers without circles or leads share one mapping."""
         horizon = self.horizon
-        in_circle = any(one.open and one.may_include(author) for one in self.circles.values())
+        in_circle = any(circle.open and circle.may_include(author) for circle in self.circles.values())
         is_near = author in horizon.distances and author not in horizon.blocked
-        if in_circle or not is_near or author in horizon.partners.lists:
+        if in_circle or not is_near or author in horizon.partners.lead_lists:
             return wanted_from(horizon, author, self.circles)
         if self._near is None or self._near[0] is not horizon:
             self._near = horizon, wanted_from(horizon, author)
         return self._near[1]
 
-    def knows_others(self, author: AuthorId, wanted: Wanted) -> bool:
+    def knows_other_people(self, author: AuthorId, wanted: Wanted) -> bool:
         """Tell whether a want leaves out friends or colleagues of the user. A stranger is not told."""
         horizon, teams = self.horizon, [circle for circle in self.circles.values() if circle.open]
         people = {team.owner for team in teams}.union(*{team.members or frozenset() for team in teams})
@@ -68,96 +68,104 @@ class Negotiation:
         comparisons: Comparisons,
         out: Outbox,
     ) -> None:
-        self._author = meeting.author
+        self._peer_author = meeting.author
         self._shared = shared
         self._agreement = agreement
         self._comparisons = comparisons
-        self._out = out
-        self._want_until = 0
-        self._tell_again_at = 0
-        self._prove_at: int | None = None
-        self._named: tuple[AuthorId, ...] = ()
+        self._outbox = out
+        self._want_deadline = 0
+        self._resend_want_at = 0
+        self._resend_proofs_at: int | None = None
+        self._sent_leads: tuple[AuthorId, ...] = ()
 
     def start(self, now: int) -> None:
         """Send this side's proofs and want."""
-        self._want_until = now + WANT_PATIENCE_MS
-        self._prove(now)
-        self._tell_wants()
+        self._want_deadline = now + WANT_PATIENCE_MS
+        self._send_proofs(now)
+        self._send_wants()
 
     def heard_want(self, want: Want, now: int) -> None:
-        self._want_until = now + WANT_PATIENCE_MS
+        self._want_deadline = now + WANT_PATIENCE_MS
         if self._agreement.hear(want):
             self._comparisons.wants_changed()
-            if self._agreement.peer.number > 1:
+            if self._agreement.peer_want.number > 1:
                 self._comparisons.set_due()
 
     def heard_circles(self, proofs: CirclesShown) -> bool:
         """Take the peer's proofs, and tell whether they prove a new circle."""
         self._agreement.shown(proofs)
-        return self._verify()
+        return self._verify_proofs()
 
     def horizon_changed(self) -> None:
-        before = self._agreement.wanted
-        self._tell_wants()
+        wanted_before = self._agreement.wanted
+        self._send_wants()
         wanted = self._agreement.wanted
-        if wanted.keys() - before or any(
-            wanted.get(one, floor) is None for one, floor in before.items() if floor
+        if wanted.keys() - wanted_before or any(
+            wanted.get(author, floor) is None for author, floor in wanted_before.items() if floor
         ):
             self._comparisons.set_due()
 
     def circles_changed(self, now: int) -> None:
-        self._prove(now)
-        self._verify()
+        self._send_proofs(now)
+        self._verify_proofs()
         # Members of a circle want each other's records.
         self.horizon_changed()
 
     def work(self, now: int) -> None:
         """Resend wants and proofs that may be lost."""
-        if self._comparisons.want_was_lost and now >= self._tell_again_at:
+        if self._comparisons.want_was_lost and now >= self._resend_want_at:
             self._comparisons.want_was_lost = False
-            self._tell_again_at = now + TELL_AGAIN_MS
+            self._resend_want_at = now + TELL_AGAIN_MS
             for message in self._agreement.tell_again():
-                self._out.send(message)
+                self._outbox.send(message)
             self._comparisons.wants_changed()
         # A time this far ahead means that the clock was set back.
-        if self._prove_at is not None and not now < self._prove_at <= now + self._prove_every():
-            self._prove_at = now + self._prove_every()
-            self._prove(now, again=True)
+        if (
+            self._resend_proofs_at is not None
+            and not now < self._resend_proofs_at <= now + self._proof_interval()
+        ):
+            self._resend_proofs_at = now + self._proof_interval()
+            self._send_proofs(now, resend=True)
 
     def timer(self, now: int) -> None:
-        if not self._agreement.ready and now >= self._want_until:
-            self._out.close(CloseCode.GOING_AWAY, "nothing was said of what is wanted")
+        if not self._agreement.ready and now >= self._want_deadline:
+            self._outbox.close(CloseCode.GOING_AWAY, "nothing was said of what is wanted")
 
     def deadline(self) -> int | None:
-        want = None if self._agreement.ready else self._want_until
-        again = self._tell_again_at if self._comparisons.want_was_lost else None
-        return min((time for time in (want, again, self._prove_at) if time is not None), default=None)
+        want_deadline = None if self._agreement.ready else self._want_deadline
+        resend_at = self._resend_want_at if self._comparisons.want_was_lost else None
+        return min(
+            (time for time in (want_deadline, resend_at, self._resend_proofs_at) if time is not None),
+            default=None,
+        )
 
-    def _tell_wants(self) -> None:
+    def _send_wants(self) -> None:
         # The leads go first: a first want without them means that there are none.
-        named = self._shared.horizon.partners.named_to(self._author)
-        if named != self._named:
-            self._named = named
-            self._out.send(Leads(named))
-        wanted = self._shared.wanted_from(self._author)
-        messages = self._agreement.tell(wanted, knows_others=self._shared.knows_others(self._author, wanted))
+        leads = self._shared.horizon.partners.friends_named_to(self._peer_author)
+        if leads != self._sent_leads:
+            self._sent_leads = leads
+            self._outbox.send(Leads(leads))
+        wanted = self._shared.wanted_from(self._peer_author)
+        messages = self._agreement.tell(
+            wanted, knows_others=self._shared.knows_other_people(self._peer_author, wanted)
+        )
         if messages:
             self._comparisons.wants_changed()
         for message in messages:
-            self._out.send(message)
+            self._outbox.send(message)
 
-    def _prove(self, now: int, *, again: bool = False) -> None:
+    def _send_proofs(self, now: int, *, resend: bool = False) -> None:
         proofs = self._agreement.proofs(self._shared.circles)
-        if proofs is None and again:
+        if proofs is None and resend:
             proofs = self._agreement.proofs_again()
         if proofs is not None:
-            self._prove_at = now + self._prove_every()
-            self._out.send(proofs)
+            self._resend_proofs_at = now + self._proof_interval()
+            self._outbox.send(proofs)
 
-    def _prove_every(self) -> int:
+    def _proof_interval(self) -> int:
         return PROVE_EVERY_MS * max(1, self._agreement.proof_count // PROOFS_AN_INTERVAL)
 
-    def _verify(self) -> bool:
+    def _verify_proofs(self) -> bool:
         is_new = self._agreement.verify(self._shared.circles)
         if is_new:
             self._comparisons.wants_changed()

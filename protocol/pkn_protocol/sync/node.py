@@ -46,44 +46,44 @@ class SyncNode:
         self._sessions: dict[ConnectionId, Session] = {}
         self._spreading = spreading
         self._spreading.attach(_Neighbours(self._sessions, self._shared))
-        self._wake: int | None = None
+        self._wake_at: int | None = None
         # Most inputs concern one connection, so only touched ones are polled.
-        self._touched: dict[ConnectionId, None] = {}
+        self._connections_to_poll: dict[ConnectionId, None] = {}
         self._deadlines = Deadlines()
 
     def connected(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> list[Effect]:
         """Add an authenticated connection."""
         self._sessions[conn] = Session(conn, meeting, self._shared)
-        return self._with(conn, now, lambda session: session.start(now))
+        return self._run_on_connection(conn, now, lambda session: session.start(now))
 
     def disconnected(self, conn: ConnectionId, now: int) -> list[Effect]:
         session = self._sessions.pop(conn, None)
         self._deadlines.set(conn, None)
         if session is not None:
-            was_bringing = session.is_bringing
+            was_downloading = session.is_bringing
             session.end()
-            if session.joined:
-                self._spread(self._spreading.left(conn, now), now)
-            if was_bringing:
+            if session.has_joined:
+                self._apply_spreads(self._spreading.left(conn, now), now)
+            if was_downloading:
                 # Other connections left these records to this one, or wait for their announcement.
-                return self._with_all(now, lambda other: other.compare(now))
-        return self._effects(now)
+                return self._run_on_all_sessions(now, lambda other: other.compare(now))
+        return self._collect_effects(now)
 
     def received(self, conn: ConnectionId, message: m.Message, now: int) -> list[Effect]:
         """Take a message that is neither a request nor a reply."""
 
         def act(session: Session) -> None:
             if isinstance(message, self._spreading.messages):
-                self._spread(self._spreading.received(conn, message, now), now)
+                self._apply_spreads(self._spreading.received(conn, message, now), now)
             else:
                 session.receive(message, now)
                 self._after_message(session, now)
 
-        return self._with(conn, now, act)
+        return self._run_on_connection(conn, now, act)
 
     def requested(self, conn: ConnectionId, number: int, fetch: m.Fetch, now: int) -> list[Effect]:
         """Take the peer's request for records, under a number that the owner chose."""
-        return self._with(conn, now, lambda session: session.requested(number, fetch))
+        return self._run_on_connection(conn, now, lambda session: session.requested(number, fetch))
 
     def answered(self, conn: ConnectionId, number: int, answer: Answer, now: int) -> list[Effect]:
         """Take the answer to the effect with that number."""
@@ -91,17 +91,19 @@ class SyncNode:
             case Stored():
                 # New records count even if the connection that brought them is gone.
                 self._spread_stored(conn, number, answer, now)
-            case LookedUp(author, asked, held):
-                if self._touch(conn) is not None:
-                    self._spread(self._spreading.looked_up(conn, author, asked, held, now), now)
-                return self._effects(now)
-        return self._with(conn, now, lambda session: session.answered(number, answer, now))
+            case LookedUp(author, requested_ids, stored_ids):
+                if self._mark_for_polling(conn) is not None:
+                    self._apply_spreads(
+                        self._spreading.looked_up(conn, author, requested_ids, stored_ids, now), now
+                    )
+                return self._collect_effects(now)
+        return self._run_on_connection(conn, now, lambda session: session.answered(number, answer, now))
 
     def published(self, records: Sequence[RecordFacts], now: int) -> list[Effect]:
         """Offer the user's newly stored records. Grants are sent separately."""
         if records:
-            self._spread(self._spreading.fresh(records, None, ArrivalMode.PUBLISHED, now), now)
-        return self._effects(now)
+            self._apply_spreads(self._spreading.fresh(records, None, ArrivalMode.PUBLISHED, now), now)
+        return self._collect_effects(now)
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
         """Note a commit that changed rows, before any other input about it.
@@ -117,60 +119,60 @@ class SyncNode:
         # Records below a floor that is gone were fetched in vain.
         self._shared.claims.forget(self._shared.horizon.floors.keys() - horizon.floors.keys())
         self._shared.horizon = horizon
-        return self._with_all(now, lambda session: session.horizon_changed(now))
+        return self._run_on_all_sessions(now, lambda session: session.horizon_changed(now))
 
     def circles_changed(self, circles: Circles, now: int) -> list[Effect]:
         """Take the circles whose keys are known now."""
         self._shared.circles = circles
-        return self._with_all(now, lambda session: session.circles_changed(now))
+        return self._run_on_all_sessions(now, lambda session: session.circles_changed(now))
 
     def grants_due(self, now: int) -> list[Effect]:
         """Give grants to members, since a person is newly trusted or new grants were written."""
-        return self._with_all(now, lambda session: session.grants_due())
+        return self._run_on_all_sessions(now, lambda session: session.grants_due())
 
     def device_removed(self, authors: Collection[AuthorId], now: int) -> list[Effect]:
         """Compare with all peers, since refused records and those that a thief retracted may be valid now."""
         self._shared.claims.forget(authors)
-        return self._with_all(now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
+        return self._run_on_all_sessions(now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
     def dropped(self, conn: ConnectionId, now: int) -> list[Effect]:
         """Compare soon, since a droppable message was left out."""
-        return self._with(conn, now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
+        return self._run_on_connection(conn, now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
     def timer(self, now: int) -> list[Effect]:
         """Handle the deadlines behind the last `WakeAt`."""
-        self._wake = None
+        self._wake_at = None
         for conn in self._deadlines.take_due(now):
-            if (session := self._touch(conn)) is not None:
+            if (session := self._mark_for_polling(conn)) is not None:
                 session.timer(now)
-        spreading = self._spreading.deadline()
-        if spreading is not None and spreading <= now:
-            self._spread(self._spreading.timer(now), now)
-        return self._effects(now)
+        broadcast_deadline = self._spreading.deadline()
+        if broadcast_deadline is not None and broadcast_deadline <= now:
+            self._apply_spreads(self._spreading.timer(now), now)
+        return self._collect_effects(now)
 
     def is_full(self, conn: ConnectionId) -> bool:
         """Tell whether reading from the peer should pause."""
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         return session is not None and session.is_full
 
     def may_see(self, conn: ConnectionId, scope: bytes) -> bool:
         """Tell whether the peer may have records and blocks of a scope."""
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         return session is not None and session.may_see(scope)
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:
         """Tell whether an author's records are exchanged with the peer."""
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         return session is not None and session.brings(author)
 
-    def wants_others(self, conn: ConnectionId) -> bool:
+    def peer_may_want_others(self, conn: ConnectionId) -> bool:
         """Tell whether the peer may want authors whom this side does not."""
-        session = _open(self._sessions, conn)
-        return session is None or session.wants_others
+        session = _get_open_session(self._sessions, conn)
+        return session is None or session.peer_may_want_others
 
     def is_catching_up(self, conn: ConnectionId) -> bool:
         """Tell whether records of the peer may still be missing."""
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         return session is not None and session.is_catching_up
 
     def progress(self, conn: ConnectionId | None = None) -> Progress:
@@ -182,67 +184,69 @@ class SyncNode:
         """Return the numbers of records received and sent."""
         return self._sessions[conn].counts
 
-    def _touch(self, conn: ConnectionId) -> Session | None:
+    def _mark_for_polling(self, conn: ConnectionId) -> Session | None:
         """Return an open session, and mark it to be polled for effects and deadlines."""
-        self._touched[conn] = None
-        return _open(self._sessions, conn)
+        self._connections_to_poll[conn] = None
+        return _get_open_session(self._sessions, conn)
 
-    def _with(self, conn: ConnectionId, now: int, act: Callable[[Session], None]) -> list[Effect]:
-        session = self._touch(conn)
+    def _run_on_connection(
+        self, conn: ConnectionId, now: int, act: Callable[[Session], None]
+    ) -> list[Effect]:
+        session = self._mark_for_polling(conn)
         if session is not None:
-            self._do(session, act)
-        return self._effects(now)
+            self._run_guarded(session, act)
+        return self._collect_effects(now)
 
-    def _do(self, session: Session, act: Callable[[Session], None]) -> None:
+    def _run_guarded(self, session: Session, act: Callable[[Session], None]) -> None:
         """Act on a session, and close it on a fault of the peer."""
-        self._touched[session.conn] = None
+        self._connections_to_poll[session.conn] = None
         try:
             act(session)
         except ChannelError as error:
             session.fail(error)
 
-    def _with_all(self, now: int, act: Callable[[Session], None]) -> list[Effect]:
+    def _run_on_all_sessions(self, now: int, act: Callable[[Session], None]) -> list[Effect]:
         for session in self._sessions.values():
             if not session.closed:
-                self._do(session, act)
-        return self._effects(now)
+                self._run_guarded(session, act)
+        return self._collect_effects(now)
 
     def _after_message(self, session: Session, now: int) -> None:
-        if session.ready and not session.joined and not session.closed:
-            session.joined = True
-            self._spread(self._spreading.joined(session.conn, session.meeting, now), now)
-        pushed, session.pushed = session.pushed, []
-        for author, push in pushed:
+        if session.ready and not session.has_joined and not session.closed:
+            session.has_joined = True
+            self._apply_spreads(self._spreading.joined(session.conn, session.meeting, now), now)
+        pushes, session.new_pushes = session.new_pushes, []
+        for author, push in pushes:
             spreads = self._spreading.pushed(session.conn, author, push.blocks, push.hops, now)
-            self._spread(spreads, now)
+            self._apply_spreads(spreads, now)
 
     def _spread_stored(self, conn: ConnectionId, number: int, outcome: Stored, now: int) -> None:
         """Report a stored batch to all sessions and the broadcast."""
         session = self._sessions.get(conn)
-        how = ArrivalMode.FETCHED if session is None else session.how(number)
-        near, circles = self._shared.horizon.distances, self._shared.circles
+        arrival_mode = ArrivalMode.FETCHED if session is None else session.how(number)
+        distances, circles = self._shared.horizon.distances, self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
         # Records of strangers are not relayed. A lead's go to the other partners who named that lead.
         relayed = [
             record
             for record in outcome.added
-            if record.author in near
+            if record.author in distances
             or (record.scope in circles and circles[record.scope].open)
-            or self._shared.horizon.is_of_lead(record)
+            or self._shared.horizon.is_lead_record(record)
         ]
         if relayed:
-            self._spread(self._spreading.fresh(relayed, conn, how, now), now)
-        if how is ArrivalMode.PUSHED:
-            passed_on = {record.id for record in relayed}
-            settled = [record.id for record in outcome.added if record.id not in passed_on]
+            self._apply_spreads(self._spreading.fresh(relayed, conn, arrival_mode, now), now)
+        if arrival_mode is ArrivalMode.PUSHED:
+            relayed_ids = {record.id for record in relayed}
+            settled = [record.id for record in outcome.added if record.id not in relayed_ids]
             settled += [*outcome.known, *(cid for ids in outcome.refused.values() for cid in ids)]
-            self._spread(self._spreading.settled(settled, conn, now), now)
-        for each in self._sessions.values():
-            self._do(each, lambda session: session.now_held(outcome.added))
+            self._apply_spreads(self._spreading.settled(settled, conn, now), now)
+        for other_session in self._sessions.values():
+            self._run_guarded(other_session, lambda session: session.now_held(outcome.added))
 
-    def _spread(self, spreads: Sequence[Spread], now: int) -> None:
+    def _apply_spreads(self, spreads: Sequence[Spread], now: int) -> None:
         for spread in spreads:
-            session = self._touch(spread.conn)
+            session = self._mark_for_polling(spread.conn)
             if session is None:
                 continue
             match spread:
@@ -251,25 +255,25 @@ class SyncNode:
                 case Give(author=author, shorts=shorts, hops=hops):
                     session.push_stored(author, shorts, hops)
                 case LookUp(author=author, shorts=shorts):
-                    session.out.put(LookUpShorts(spread.conn, session.out.number(), author, shorts))
+                    session.outbox.put(LookUpShorts(spread.conn, session.outbox.number(), author, shorts))
                 case Say(message=message):
-                    session.out.put(Send(spread.conn, message))
+                    session.outbox.put(Send(spread.conn, message))
                 case CompareDue():
                     session.compare(now)
 
-    def _effects(self, now: int) -> list[Effect]:
+    def _collect_effects(self, now: int) -> list[Effect]:
         effects: list[Effect] = []
-        for conn in self._touched:
+        for conn in self._connections_to_poll:
             session = self._sessions.get(conn)
             if session is not None:
-                effects += session.out.take()
+                effects += session.outbox.take()
                 self._deadlines.set(conn, None if session.closed else session.deadline())
-        self._touched.clear()
+        self._connections_to_poll.clear()
         times = (self._deadlines.soonest(), self._spreading.deadline())
-        wake = min((max(time, now) for time in times if time is not None), default=None)
-        if wake is not None and (self._wake is None or wake < self._wake):
-            self._wake = wake
-            effects.append(WakeAt(wake))
+        wake_at = min((max(time, now) for time in times if time is not None), default=None)
+        if wake_at is not None and (self._wake_at is None or wake_at < self._wake_at):
+            self._wake_at = wake_at
+            effects.append(WakeAt(wake_at))
         return effects
 
 
@@ -281,14 +285,14 @@ class _Neighbours:
         self._shared = shared
 
     def may_have(self, conn: ConnectionId, record: RecordFacts) -> bool:
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         if session is None or not session.may_have(record):
             return False
         # Whoever else wants a lead must not learn that a partner has named them.
-        return session.brings(record.author) or not self._shared.horizon.is_of_lead(record)
+        return session.brings(record.author) or not self._shared.horizon.is_lead_record(record)
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         return session is not None and session.brings(author)
 
     def is_coming(self, author: AuthorId, short: ShortId, now: int) -> bool:
@@ -301,10 +305,10 @@ class _Neighbours:
         return self._sessions[conn].meeting.pair.hash(author)
 
     def author_of(self, conn: ConnectionId, hashed: bytes) -> AuthorId | None:
-        session = _open(self._sessions, conn)
+        session = _get_open_session(self._sessions, conn)
         return None if session is None else session.author_of(hashed)
 
 
-def _open(sessions: dict[ConnectionId, Session], conn: ConnectionId) -> Session | None:
+def _get_open_session(sessions: dict[ConnectionId, Session], conn: ConnectionId) -> Session | None:
     session = sessions.get(conn)
     return None if session is None or session.closed else session

@@ -18,7 +18,7 @@ later comparisons, which would otherwise differ for ever.
 4. **In step.** The session reports `InStep`, and new records arrive as pushes (`spreading`). Pushes may be
 lost, so the dialling side compares once a minute. Any doubt also triggers a comparison.
 
-The phases overlap, so there is no state variable. Each part tracks what it waits for, and `_go_on` advances
+The phases overlap, so there is no state variable. Each part tracks what it waits for, and `_advance` advances
 all parts after each input. A slow peer's queue may lose any message, so each part repeats those that it
 relies on.
 """
@@ -62,38 +62,38 @@ class Session:
     def __init__(self, conn: ConnectionId, meeting: ConnectionInfo, shared: Shared) -> None:
         self.conn = conn
         self.meeting = meeting
-        self.out = Outbox(conn)
-        self.joined = False
+        self.outbox = Outbox(conn)
+        self.has_joined = False
         """Whether the node has seen that both sides sent their wants."""
-        self.pushed: list[tuple[AuthorId, m.Push]] = []
+        self.new_pushes: list[tuple[AuthorId, m.Push]] = []
         """New pushes, for the node to take."""
         self._shared = shared
         self._agreement = Agreement(meeting)
-        self._comparisons = Comparisons(meeting, self._agreement, self.out)
-        common = meeting, shared, self._agreement, self._comparisons, self.out
-        self._negotiation = Negotiation(*common)
-        self._download = Download(*common)
-        self._upload = Upload(meeting, self._agreement, self.out)
-        self._asked = 0
+        self._comparisons = Comparisons(meeting, self._agreement, self.outbox)
+        dependencies = meeting, shared, self._agreement, self._comparisons, self.outbox
+        self._negotiation = Negotiation(*dependencies)
+        self._download = Download(*dependencies)
+        self._upload = Upload(meeting, self._agreement, self.outbox)
+        self._pending_jobs = 0
 
     @property
     def closed(self) -> bool:
-        return self.out.closed
+        return self.outbox.closed
 
     @property
     def is_full(self) -> bool:
         """Whether reading from the peer should pause."""
-        return self._comparisons.is_full or self._download.is_full or self._asked >= MAX_PENDING_JOBS
+        return self._comparisons.is_full or self._download.is_full or self._pending_jobs >= MAX_PENDING_JOBS
 
     @property
     def is_bringing(self) -> bool:
         """Whether the peer's records are being fetched or stored."""
-        return self.joined and self._download.is_busy
+        return self.has_joined and self._download.is_busy
 
     @property
     def is_catching_up(self) -> bool:
         """Whether records of the peer are missing, or may be since wants, circles or keys have changed."""
-        return self._comparisons.is_owed or self._download.is_busy or self._asked > 0
+        return self._comparisons.is_pending or self._download.is_busy or self._pending_jobs > 0
 
     @property
     def ready(self) -> bool:
@@ -107,26 +107,26 @@ class Session:
     @property
     def counts(self) -> tuple[int, int]:
         """Numbers of records received and sent."""
-        return self._download.records, self._upload.records
+        return self._download.received_count, self._upload.sent_count
 
     def start(self, now: int) -> None:
         """Store the peer's device and start negotiating."""
-        if self._is_blocked():
+        if self._close_if_blocked():
             return
         self._download.start()
         self._negotiation.start(now)
         if self.meeting.outbound:
             self._comparisons.set_due()
-        self._go_on(now)
+        self._advance(now)
 
     def end(self) -> None:
         """Clean up after a disconnect."""
-        self.out.closed = True
+        self.outbox.closed = True
         self._download.end()
 
     def fail(self, error: ChannelError) -> None:
         """End the connection, and tell the peer what it did wrong."""
-        self.out.close(error.code, error.reason)
+        self.outbox.close(error.code, error.reason)
 
     def receive(self, message: m.Message, now: int) -> None:
         """Take a message that is neither a request nor a reply."""
@@ -139,13 +139,13 @@ class Session:
                     self.grants_due()
             case m.Push():
                 if (author := self._download.pushed(message)) is not None:
-                    self.pushed.append((author, message))
+                    self.new_pushes.append((author, message))
             case m.Grants(blocks):
-                self._asked += 1
-                self.out.put(e.OpenGrants(self.conn, self.out.number(), blocks))
+                self._pending_jobs += 1
+                self.outbox.put(e.OpenGrants(self.conn, self.outbox.number(), blocks))
             case m.Refused(ids):
-                self._asked += 1
-                self.out.put(e.Place(self.conn, self.out.number(), ids))
+                self._pending_jobs += 1
+                self.outbox.put(e.Place(self.conn, self.outbox.number(), ids))
             case m.Leads() | m.Unsupported():
                 # The owner stores leads, and then changes the horizon.
                 pass
@@ -153,7 +153,7 @@ class Session:
                 self._comparisons.receive(message, now)
             case _:
                 raise ChannelError(CloseCode.BAD_MESSAGE, f"{type(message).__name__} is not expected here")
-        self._go_on(now)
+        self._advance(now)
 
     def requested(self, number: int, fetch: m.Fetch) -> None:
         self._upload.requested(number, fetch)
@@ -166,7 +166,7 @@ class Session:
                 return
             case e.GrantsRead(blocks):
                 for part in in_parts(blocks):
-                    self.out.send(m.Grants(part))
+                    self.outbox.send(m.Grants(part))
                 return
             case m.Records():
                 self._download.replied(number, answer, now)
@@ -181,13 +181,13 @@ class Session:
             case RowsRead() | e.IdsRead() | e.Computed():
                 self._comparisons.answered(number, answer, now)
             case e.Placed(rows):
-                self._asked -= 1
+                self._pending_jobs -= 1
                 self._agreement.refuse(rows)
                 if rows:
                     self._comparisons.wants_changed()
             case e.GrantsOpened():
-                self._asked -= 1
-        self._go_on(now)
+                self._pending_jobs -= 1
+        self._advance(now)
 
     def now_held(self, records: Sequence[RecordFacts]) -> None:
         """Note records that were stored from any connection."""
@@ -199,28 +199,28 @@ class Session:
         self._comparisons.rows_changed(changes, version)
 
     def horizon_changed(self, now: int) -> None:
-        if not self._is_blocked():
+        if not self._close_if_blocked():
             self._negotiation.horizon_changed()
             self._download.horizon_changed()
-            self._go_on(now)
+            self._advance(now)
 
     def circles_changed(self, now: int) -> None:
         self._negotiation.circles_changed(now)
-        self._go_on(now)
+        self._advance(now)
 
     def grants_due(self) -> None:
         """Read the grants for the peer, since it is trusted now, or new ones were written."""
-        self.out.put(e.ReadGrants(self.conn, self.out.number()))
+        self.outbox.put(e.ReadGrants(self.conn, self.outbox.number()))
 
     def compare(self, now: int, *, wait: int = 0) -> None:
         """Begin a comparison, since messages were left out."""
         self._comparisons.set_due(not_before=now + wait)
-        self._go_on(now)
+        self._advance(now)
 
     def timer(self, now: int) -> None:
         self._download.timer(now)
         self._negotiation.timer(now)
-        self._go_on(now)
+        self._advance(now)
 
     def deadline(self) -> int | None:
         parts = (self._comparisons, self._download, self._negotiation)
@@ -246,8 +246,8 @@ class Session:
         return self._agreement.is_common(author)
 
     @property
-    def wants_others(self) -> bool:
-        return self._agreement.wants_others
+    def peer_may_want_others(self) -> bool:
+        return self._agreement.peer_may_want_others
 
     def may_have(self, record: RecordFacts) -> bool:
         return self._agreement.may_have(record)
@@ -255,14 +255,14 @@ class Session:
     def may_see(self, scope: bytes) -> bool:
         return self._agreement.may_see(scope)
 
-    def _is_blocked(self) -> bool:
+    def _close_if_blocked(self) -> bool:
         """Tell whether the peer's author is blocked, and if so close the connection."""
         if self.meeting.author not in self._shared.horizon.blocked:
             return False
-        self.out.close(CloseCode.BLOCKED, "not welcome here")
+        self.outbox.close(CloseCode.BLOCKED, "not welcome here")
         return True
 
-    def _go_on(self, now: int) -> None:
+    def _advance(self, now: int) -> None:
         """Advance all parts after an input."""
         if self.closed:
             return

@@ -16,68 +16,86 @@ class Upload:
     """One connection's outgoing records, limited to those that the peer may read."""
 
     def __init__(self, meeting: ConnectionInfo, agreement: Agreement, out: Outbox) -> None:
-        self.records = 0
+        self.sent_count = 0
         """Number of records sent."""
-        self._pair = meeting.pair
+        self._pair_key = meeting.pair
         self._agreement = agreement
-        self._out = out
-        self._pushes: dict[int, tuple[AuthorId, int]] = {}
+        self._outbox = out
+        self._pending_pushes: dict[int, tuple[AuthorId, int]] = {}
 
     def requested(self, number: int, fetch: m.Fetch) -> None:
         """Read the records that the peer asks for."""
-        named = []
+        short_ids_by_author = []
         for part in fetch.shorts:
             author = self._agreement.author_of(part.author)
             if author is not None:
-                named.append((author, part.shorts))
-        self._read(number, fetch.ids, tuple(named), devices=fetch.devices)
+                short_ids_by_author.append((author, part.shorts))
+        self._read_records(number, fetch.ids, tuple(short_ids_by_author), devices=fetch.devices)
 
     def push_stored(self, author: AuthorId, shorts: tuple[ShortId, ...], hops: int) -> None:
         """Read records of an author and push them."""
         # The peer's own requests have positive numbers.
-        number = -self._out.number()
-        self._pushes[number] = (author, hops)
-        self._read(number, (), ((author, shorts),), devices=False)
+        number = -self._outbox.number()
+        self._pending_pushes[number] = (author, hops)
+        self._read_records(number, (), ((author, shorts),), devices=False)
 
     def push(self, records: Iterable[RecordFacts], hops: int) -> None:
         """Push the new records that the peer wants and may read."""
-        for hashed, found in self._agreement.wanted_there(records).items():
-            ended = self._agreement.ended.intersection(one.scope for one in found)
-            self._push(hashed, [one.block for one in found if one.scope not in ended], hops)
-            if ended:
+        for author_hash, author_records in self._agreement.wanted_there(records).items():
+            ended_scopes = self._agreement.ended_scopes.intersection(
+                record.scope for record in author_records
+            )
+            self._push_blocks(
+                author_hash,
+                [record.block for record in author_records if record.scope not in ended_scopes],
+                hops,
+            )
+            if ended_scopes:
                 # Only the store knows which of these must not overtake a removal (SPEC, Recognised words).
-                shorts = tuple(short_id(one.id) for one in found if one.scope in ended)
-                self.push_stored(found[0].author, shorts, hops)
+                shorts = tuple(
+                    short_id(record.id) for record in author_records if record.scope in ended_scopes
+                )
+                self.push_stored(author_records[0].author, shorts, hops)
 
     def records_read(self, number: int, read: RecordsRead) -> None:
         """Send what was read, as a push or as replies."""
-        pushed = self._pushes.pop(number, None)
-        if pushed is not None:
-            author, hops = pushed
-            self._push(self._pair.hash(author), read.blocks, hops)
+        pending_push = self._pending_pushes.pop(number, None)
+        if pending_push is not None:
+            author, hops = pending_push
+            self._push_blocks(self._pair_key.hash(author), read.blocks, hops)
             return
         parts = list(in_parts(read.blocks)) or [()]
-        for at, part in enumerate(parts, start=1):
-            last = at == len(parts)
-            self.records += len(part)
-            missing = tuple(read.missing[: m.MAX_FETCHED_RECORDS]) if last else ()
-            self._out.put(Reply(self._out.conn, number, m.Records(part, missing, more=not last)))
+        for part_number, part in enumerate(parts, start=1):
+            is_last = part_number == len(parts)
+            self.sent_count += len(part)
+            missing = tuple(read.missing[: m.MAX_FETCHED_RECORDS]) if is_last else ()
+            self._outbox.put(Reply(self._outbox.conn, number, m.Records(part, missing, more=not is_last)))
 
-    def _read(
+    def _read_records(
         self,
         number: int,
         ids: tuple[Cid, ...],
-        named: tuple[tuple[AuthorId, tuple[ShortId, ...]], ...],
+        short_ids_by_author: tuple[tuple[AuthorId, tuple[ShortId, ...]], ...],
         *,
         devices: bool,
     ) -> None:
-        scopes = self._agreement.proven | {PUBLIC_SCOPE}
-        self._out.put(ReadRecords(self._out.conn, number, ids, named, devices, scopes, self._agreement.bare))
+        scopes = self._agreement.proven_scopes | {PUBLIC_SCOPE}
+        self._outbox.put(
+            ReadRecords(
+                self._outbox.conn,
+                number,
+                ids,
+                short_ids_by_author,
+                devices,
+                scopes,
+                self._agreement.bare_scopes,
+            )
+        )
 
-    def _push(self, hashed: bytes, blocks: Sequence[bytes], hops: int) -> None:
+    def _push_blocks(self, author_hash: bytes, blocks: Sequence[bytes], hops: int) -> None:
         for part in in_parts(blocks):
-            self.records += len(part)
-            self._out.put(Send(self._out.conn, m.Push(hashed, part, hops), droppable=True))
+            self.sent_count += len(part)
+            self._outbox.put(Send(self._outbox.conn, m.Push(author_hash, part, hops), droppable=True))
 
 
 def in_parts(blocks: Sequence[bytes]) -> Iterable[tuple[bytes, ...]]:

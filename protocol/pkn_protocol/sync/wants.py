@@ -27,9 +27,9 @@ Floor: TypeAlias = tuple[int, Cid]
 Wanted: TypeAlias = Mapping[AuthorId, Floor | None]
 MAX_AUTHORS = 65_536
 """Most authors in a peer's want, several times a horizon of 10,000."""
-_ENTRIES_A_MESSAGE = 4096
-_HASH_PERSON = b"pkn want author1"
-_KEY_PERSON = b"pkn want key   1"
+_ENTRIES_PER_MESSAGE = 4096
+_HASH_PERSONALISATION = b"pkn want author1"
+_KEY_PERSONALISATION = b"pkn want key   1"
 
 
 @value_class
@@ -41,10 +41,10 @@ class PairKey:
     @classmethod
     def of(cls, mine: Ed25519Key, theirs: DeviceId) -> PairKey:
         """Derive the key. Raises ValueError if theirs is invalid."""
-        return cls(blake2b(mine.agree(theirs), digest_size=32, person=_KEY_PERSON).digest())
+        return cls(blake2b(mine.agree(theirs), digest_size=32, person=_KEY_PERSONALISATION).digest())
 
     def hash(self, author: AuthorId) -> bytes:
-        return blake2b(author, digest_size=8, key=self.secret, person=_HASH_PERSON).digest()
+        return blake2b(author, digest_size=8, key=self.secret, person=_HASH_PERSONALISATION).digest()
 
 
 @value_class
@@ -89,32 +89,38 @@ def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
     entries = [WantEntry(key.hash(author), floor) for author, floor in wanted.items()]
     # Hash order reveals nothing about the authors.
     entries.sort(key=lambda entry: entry.author)
-    for start in range(0, max(1, len(entries)), _ENTRIES_A_MESSAGE):
-        part = entries[start : start + _ENTRIES_A_MESSAGE]
-        yield Want(number, 0, tuple(part), more=start + _ENTRIES_A_MESSAGE < len(entries))
+    for start in range(0, max(1, len(entries)), _ENTRIES_PER_MESSAGE):
+        part = entries[start : start + _ENTRIES_PER_MESSAGE]
+        yield Want(number, 0, tuple(part), more=start + _ENTRIES_PER_MESSAGE < len(entries))
 
 
 def want_changes(base: int, before: Wanted, after: Wanted, key: PairKey) -> Want | None:
     """Return the change from version `base` as one message, or None if it does not fit."""
     add = [
-        WantEntry(key.hash(a), floor) for a, floor in after.items() if a not in before or before[a] != floor
+        WantEntry(key.hash(author), floor)
+        for author, floor in after.items()
+        if author not in before or before[author] != floor
     ]
     drop = [key.hash(author) for author in before if author not in after]
-    if len(add) + len(drop) > _ENTRIES_A_MESSAGE:
+    if len(add) + len(drop) > _ENTRIES_PER_MESSAGE:
         return None
-    return Want(base + 1, base, tuple(sorted(add, key=lambda e: e.author)), tuple(sorted(drop)))
+    return Want(base + 1, base, tuple(sorted(add, key=lambda entry: entry.author)), tuple(sorted(drop)))
 
 
 def common(wanted: Wanted, peer: PeerWant, key: PairKey) -> dict[AuthorId, Floor | None]:
     """Return the authors that both sides want, each with the higher floor."""
-    found: dict[AuthorId, Floor | None] = {}
-    for author, mine in wanted.items():
-        hashed = key.hash(author)
-        if hashed not in peer.floors:
+    shared_floors: dict[AuthorId, Floor | None] = {}
+    for author, own_floor in wanted.items():
+        author_hash = key.hash(author)
+        if author_hash not in peer.floors:
             continue
-        theirs = peer.floors[hashed]
-        found[author] = max(mine, theirs) if mine is not None and theirs is not None else mine or theirs
-    return found
+        peer_floor = peer.floors[author_hash]
+        shared_floors[author] = (
+            max(own_floor, peer_floor)
+            if own_floor is not None and peer_floor is not None
+            else own_floor or peer_floor
+        )
+    return shared_floors
 
 
 add_aliases(globals())

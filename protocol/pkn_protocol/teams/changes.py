@@ -31,7 +31,7 @@ CHANGE_BYTES = 2048
 """Room for 16 parents and a device retraction. A `device` record beside a change has the same limit."""
 RETRACTION_BYTES = 768
 """A device retraction without a list has less than half of it."""
-HINT_BYTES = 200
+MAX_HINT_BYTES = 200
 """A sentence that tells members where a mailbox is."""
 ADMIN, WRITER, READER = ROLES = "admin", "writer", "reader"
 """The field `role` holds one of the last two, since `admin` has its own."""
@@ -183,7 +183,7 @@ def sign_change(
     parents: Sequence[Cid] = (),
 ) -> Change:
     """Sign a change. Raises RecordError if a peer could not read it."""
-    fields = {**_fields(act), "seat": None if seat is None else CidLink(seat)}
+    fields = {**_act_fields(act), "seat": None if seat is None else CidLink(seat)}
     record = sign_record(
         author=author,
         key=key,
@@ -206,11 +206,11 @@ def read_change(record: Record) -> Change:
     if len(record.block) > CHANGE_BYTES:
         raise BadField(f"{len(record.block)} bytes; a change has at most {CHANGE_BYTES}")
     fields = Fields(record.extra)
-    seat, act = fields.optional_record("seat"), _act(fields)
+    seat, act = fields.optional_record("seat"), _read_act(fields)
     if seat is None:
-        founds = isinstance(act, Add) and act.admin and act.person == record.author
+        is_founding = isinstance(act, Add) and act.admin and act.person == record.author
         is_entitled = (isinstance(act, Add) and act.continues) or named_circle(record.author, name) == circle
-        if not (founds and is_entitled) or record.replaces:
+        if not (is_founding and is_entitled) or record.replaces:
             raise BadField("seat: only the founder's first change has none")
     if isinstance(act, Lost):
         person, device = act.device
@@ -227,76 +227,84 @@ def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict
     Raises:
         RecordError, BadEncoding: a block is neither, or is not valid.
     """
-    devices: dict[tuple[AuthorId, DeviceId], bytes] = {}
-    found = {}
+    device_records: dict[tuple[AuthorId, DeviceId], bytes] = {}
+    verified = {}
     for block in dict.fromkeys(blocks):
         if dag_cbor_cid(block) in held:
             continue
         record = decode_record(block)
         verify_record(record)
         if isinstance(record.body, Device) and record.understood and len(block) <= CHANGE_BYTES:
-            devices[record.author, record.body.device] = block
+            device_records[record.author, record.body.device] = block
             continue
         change = read_change(record)
-        if (change.author, change.by) not in devices:
+        if (change.author, change.by) not in device_records:
             raise BadField("by: the record of this device is missing")
         if isinstance(change.act, Lost):
             verify_record(change.act.retraction)
-        found[change] = devices[change.author, change.by]
-    return found
+        verified[change] = device_records[change.author, change.by]
+    return verified
 
 
-def _act(f: Fields) -> Act:
+def _read_act(fields: Fields) -> Act:
     act: Act = Merge()
-    match name := f.text("act", KIND_BYTES):
+    match name := fields.text("act", KIND_BYTES):
         case "add":
-            first = f.optional_integer("first", 0, MAX_EPOCHS)
-            continues = f.take("continues") is True
-            said = f.take("role")
-            role = next((one for one in (READER, WRITER) if one == said), None)
-            act = Add(_person(f), _name(f), f.flag("admin"), f.flag("past"), first, continues, role)
+            first = fields.optional_integer("first", 0, MAX_EPOCHS)
+            continues = fields.take("continues") is True
+            stated_role = fields.take("role")
+            role = next((known_role for known_role in (READER, WRITER) if known_role == stated_role), None)
+            act = Add(
+                _read_person(fields),
+                _read_name(fields),
+                fields.flag("admin"),
+                fields.flag("past"),
+                first,
+                continues,
+                role,
+            )
         case "remove":
-            act = Remove(_person(f), f.flag("quit"), f.take("asked") is True)
+            act = Remove(_read_person(fields), fields.flag("quit"), fields.take("asked") is True)
         case "key":
-            act = Key(f.bytes("hash", KEY_BYTES))
+            act = Key(fields.bytes("hash", KEY_BYTES))
         case "link":
-            act = Link(f.bytes("key", KEY_BYTES), f.integer("until", 0, TIME_MOST))
+            act = Link(fields.bytes("key", KEY_BYTES), fields.integer("until", 0, TIME_MOST))
         case "lost":
-            act = Lost(decode_record(f.bytes("retraction", 1, RETRACTION_BYTES)), f.flag("final"))
+            act = Lost(decode_record(fields.bytes("retraction", 1, RETRACTION_BYTES)), fields.flag("final"))
         case "epoch":
-            act = OldEpoch(f.bytes("tag", TAG_BYTES), f.integer("number", 0, MAX_EPOCHS))
+            act = OldEpoch(fields.bytes("tag", TAG_BYTES), fields.integer("number", 0, MAX_EPOCHS))
         case "former":
-            act = Former(_person(f), _name(f), f.flag("quit"), f.flag("past"))
+            act = Former(_read_person(fields), _read_name(fields), fields.flag("quit"), fields.flag("past"))
         case "reader_link" | "follows" | "mailbox":
             # Release 0.3 takes these for merges, so a malformed one must stay valid.
             with suppress(BadField):
-                act = _later_act(name, f)
+                act = _read_newer_act(name, fields)
     return act
 
 
-def _later_act(name: str, f: Fields) -> Act:
+def _read_newer_act(name: str, fields: Fields) -> Act:
     if name == "reader_link":
-        return ReaderLink(f.bytes("key", KEY_BYTES), f.integer("until", 0, TIME_MOST))
+        return ReaderLink(fields.bytes("key", KEY_BYTES), fields.integer("until", 0, TIME_MOST))
     if name == "mailbox":
-        hint = f.text("hint", HINT_BYTES, least=0)
+        hint = fields.text("hint", MAX_HINT_BYTES, least=0)
         with suppress(BadField):
             if not hint:
-                return SetMailbox(f.text("moved", HINT_BYTES), moves=True)
+                return SetMailbox(fields.text("moved", MAX_HINT_BYTES), moves=True)
         return SetMailbox(hint)
-    team = f.text("team", CHANGE_BYTES)
+    team = fields.text("team", CHANGE_BYTES)
     return Follows(team) if is_circle_name(name_in(team) or "") else Merge()
 
 
-def _person(f: Fields) -> AuthorId:
-    return AuthorId(f.bytes("person", KEY_BYTES))
+def _read_person(fields: Fields) -> AuthorId:
+    return AuthorId(fields.bytes("person", KEY_BYTES))
 
 
-def _name(f: Fields) -> str:
+def _read_name(fields: Fields) -> str:
     # Printable characters differ among versions of Unicode, so a name must not decide on validity.
-    return member_name(f.text("name", MEMBER_NAME_BYTES, least=0))
+    return member_name(fields.text("name", MEMBER_NAME_BYTES, least=0))
 
 
-def _fields(act: Act) -> dict[str, Value | None]:
+def _act_fields(act: Act) -> dict[str, Value | None]:
     fields: dict[str, Value | None] = {"act": "merge"}
     match act:
         case Add(person, name, admin, past, first, continues, role):
@@ -304,8 +312,8 @@ def _fields(act: Act) -> dict[str, Value | None]:
             fields |= {"first": first, "continues": continues or None, "role": role}
         case Remove(person, quits, asked):
             fields = {"act": "remove", "person": person, "quit": quits, "asked": asked or None}
-        case Key(hashed):
-            fields = {"act": "key", "hash": hashed}
+        case Key(key_hash):
+            fields = {"act": "key", "hash": key_hash}
         case Link(key, until):
             fields = {"act": "link", "key": key, "until": until}
         case ReaderLink(key, until):

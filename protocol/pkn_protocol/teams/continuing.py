@@ -11,18 +11,22 @@ from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 
 def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str]) -> Iterator[Act]:
     """Say in changes what a circle was, without its admins. No member reads more than before."""
-    tags = old.oldest_first()
+    tags = old.epoch_tags_in_order()
     yield from (OldEpoch(tag, number) for number, tag in enumerate(tags))
-    yield from (Former(one, names.get(one, "")) for one in sorted((old.former | old.admins) - {founder}))
-    if isinstance(old, Team) and old.follows:
-        yield Follows(old.follows)
-    if isinstance(old, Team) and old.mailbox:
-        yield SetMailbox(old.mailbox)
-    for one in sorted(old.people - old.admins - {founder}):
-        readable = set(old.readable_by(one))
-        first = max((after for after, tag in enumerate(tags, 1) if tag not in readable), default=0)
-        role = READER if one in readers_of(old) else None
-        yield Add(one, names.get(one, ""), past=old.has_past(one), first=first, role=role)
+    yield from (
+        Former(person, names.get(person, "")) for person in sorted((old.former | old.admins) - {founder})
+    )
+    if isinstance(old, Team) and old.followed_team_id:
+        yield Follows(old.followed_team_id)
+    if isinstance(old, Team) and old.mailbox_hint:
+        yield SetMailbox(old.mailbox_hint)
+    for person in sorted(old.people - old.admins - {founder}):
+        readable = set(old.readable_by(person))
+        first = max(
+            (next_number for next_number, tag in enumerate(tags, 1) if tag not in readable), default=0
+        )
+        role = READER if person in readers_of(old) else None
+        yield Add(person, names.get(person, ""), past=old.has_past(person), first=first, role=role)
 
 
 def may_offer(new: Team, held: AnyCircle | None, person: AuthorId) -> bool:

@@ -13,7 +13,7 @@ from pkn_protocol.teams.changes import Add, Change, Lost, Remove
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.values import value_class
 
-WITNESS_MS = 30 * 24 * 3_600_000
+WITNESS_PERIOD_MS = 30 * 24 * 3_600_000
 """Time for which a person who is out is a witness. It outlasts a holiday of the members who must hear."""
 
 
@@ -25,51 +25,58 @@ class Judgement:
     refused: tuple[Change, ...] = ()
 
 
-def judge(
-    held: ChangeLog, changes: Sequence[Change], sender: AuthorId, device: DeviceId, *, is_witness: bool
+def judge_changes(
+    stored_log: ChangeLog, changes: Sequence[Change], sender: AuthorId, device: DeviceId, *, is_witness: bool
 ) -> Judgement:
     """Decide what to take from an answer of another person (rules 7 to 9). See `is_witness`."""
-    if not any(isinstance(one.act, Remove) and one.id not in held for one in changes):
-        return Judgement(held.received(changes, sender, device))
-    if not held.changes:
+    if not any(isinstance(change.act, Remove) and change.id not in stored_log for change in changes):
+        return Judgement(stored_log.received(changes, sender, device))
+    if not stored_log.changes:
         # A newcomer holds nothing to judge by, and would carry a demoted admin's removals to the members.
-        log = held.received(changes, sender, device)
-        if not (doubtful := {one.id for one, _ in _unsupported(log, sender)}):
+        log = stored_log.received(changes, sender, device)
+        if not (unsupported_ids := {removal.id for removal, _ in _unsupported_removals(log, sender)}):
             return Judgement(log)
-        held = without(log, doubtful)
-    merged = held.extended(changes)
-    if (sender, device) in merged.lost:
-        return Judgement(held)
-    removals = [one for one, _ in merged.admin_acts(Remove) if one.id not in held]
-    stale_seats = _stale_seats(held, merged, sender)
-    stale = tuple(one for one in removals if one.seat in stale_seats)
-    refused = stale if _if_grave(held, merged, stale) is not held else ()
-    if not refused and (taken := held.received(changes, sender, device)) is not held:
-        return Judgement(taken)
-    evidence = [one for one in removals if is_witness and one.seat not in stale_seats]
-    log = _if_grave(held, merged, evidence)
-    return Judgement(log, tuple(one for one in refused if one.id not in log))
+        stored_log = without_changes(log, unsupported_ids)
+    merged_log = stored_log.extended(changes)
+    if (sender, device) in merged_log.lost:
+        return Judgement(stored_log)
+    removals = [removal for removal, _ in merged_log.admin_acts(Remove) if removal.id not in stored_log]
+    stale_seats = _stale_seats(stored_log, merged_log, sender)
+    stale_removals = tuple(removal for removal in removals if removal.seat in stale_seats)
+    refused = (
+        stale_removals
+        if _extend_if_admin_is_lost(stored_log, merged_log, stale_removals) is not stored_log
+        else ()
+    )
+    if not refused and (accepted_log := stored_log.received(changes, sender, device)) is not stored_log:
+        return Judgement(accepted_log)
+    witnessed_removals = [removal for removal in removals if is_witness and removal.seat not in stale_seats]
+    log = _extend_if_admin_is_lost(stored_log, merged_log, witnessed_removals)
+    return Judgement(log, tuple(removal for removal in refused if removal.id not in log))
 
 
 def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
     """Tell whether this machine counted a person as a member lately. One answer has one time of arrival."""
     return any(
-        (end := log.first_cause(seat.id)) is None
+        (end := log.first_end_cause(seat.id)) is None
         or (
-            log.came_before(seat.id, end)
+            log.arrived_before(seat.id, end)
             and arrivals[seat.id] != arrivals[end]
-            and abs(now - arrivals[end]) <= WITNESS_MS
+            and abs(now - arrivals[end]) <= WITNESS_PERIOD_MS
         )
         for seat, _ in log.all_seats(person)
     )
 
 
-def must_tell(log: ChangeLog, me: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
+def must_notify_members(log: ChangeLog, me: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
     """Tell whether a machine that is out goes on telling the members (rule 10)."""
-    return any(abs(now - arrivals.get(one.id, 0)) <= WITNESS_MS for one in disputed_causes(log, me))
+    return any(
+        abs(now - arrivals.get(removal.id, 0)) <= WITNESS_PERIOD_MS
+        for removal in disputed_removals_of(log, me)
+    )
 
 
-def void_host(log: ChangeLog, person: AuthorId) -> AuthorId | None:
+def find_removed_inviter(log: ChangeLog, person: AuthorId) -> AuthorId | None:
     """Find the admin who added a person while being removed, if the person is out for that alone."""
     seats = [seat for seat, _ in log.all_seats(person) if not log.has_ended(seat.id)]
     return seats[-1].author if seats and not log.seats(person) else None
@@ -78,9 +85,13 @@ def void_host(log: ChangeLog, person: AuthorId) -> AuthorId | None:
 def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
     """Find the authors of a person's latest removals. There are none if the person asked to leave."""
     removals, seats = log.removals(person), log.all_seats(person)
-    known = {one.id for one, _ in removals for seat, _ in seats if log.knows(seat.id, one.id)}
-    latest = [(one, act) for one, act in removals if one.id not in known] or removals[-1:]
-    return {one.author for one, act in latest if not (act.quit or act.asked)}
+    superseded_ids = {
+        removal.id for removal, _ in removals for seat, _ in seats if log.knows(seat.id, removal.id)
+    }
+    latest = [(removal, act) for removal, act in removals if removal.id not in superseded_ids] or removals[
+        -1:
+    ]
+    return {removal.author for removal, act in latest if not (act.quit or act.asked)}
 
 
 def is_disputed(log: ChangeLog, removal: Change) -> bool:
@@ -89,95 +100,114 @@ def is_disputed(log: ChangeLog, removal: Change) -> bool:
     if not isinstance(act, Remove) or act.quit or act.asked or seat is None:
         return False
     return log.is_void(seat) or any(
-        one.id != removal.id and not log.knows(one.id, removal.id) for one in _endings(log, log[seat])
+        ending.id != removal.id and not log.knows(ending.id, removal.id)
+        for ending in _removals_ending_seat(log, log[seat])
     )
 
 
-def disputed_causes(log: ChangeLog, person: AuthorId) -> list[Change]:
+def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
     """List the disputed removals without which a person who is out would be a member."""
-    found: list[Change] = []
+    disputed: list[Change] = []
     for seat, _ in () if log.seats(person) else log.all_seats(person):
-        causes = _endings(log, seat)
-        if log.is_void(seat.id) and (first := log.first_cause(seat.id)) is not None:
+        causes = _removals_ending_seat(log, seat)
+        if log.is_void(seat.id) and (first := log.first_end_cause(seat.id)) is not None:
             causes.append(log[first])
-        if all(is_disputed(log, one) for one in causes):
-            found += causes
-    return list(dict.fromkeys(found))
+        if all(is_disputed(log, cause) for cause in causes):
+            disputed += causes
+    return list(dict.fromkeys(disputed))
 
 
 def disputed_people(log: ChangeLog) -> dict[AuthorId, frozenset[AuthorId]]:
     """Map the people whom only disputed removals put out to the authors of those."""
-    if not any(is_disputed(log, one) for one, _ in log.acts(Remove)):
+    if not any(is_disputed(log, removal) for removal, _ in log.acts(Remove)):
         return {}
     people = dict.fromkeys(add.person for _, add in log.acts(Add))
-    causes = {one: frozenset(cause.author for cause in disputed_causes(log, one)) for one in people}
-    return {one: removers for one, removers in causes.items() if removers}
+    removers_by_person = {
+        person: frozenset(cause.author for cause in disputed_removals_of(log, person)) for person in people
+    }
+    return {person: removers for person, removers in removers_by_person.items() if removers}
 
 
-def open_dispute(log: ChangeLog) -> list[tuple[Change, Remove]]:
+def find_unsettled_removals(log: ChangeLog) -> list[tuple[Change, Remove]]:
     """List the disputed removals of admins, unless an admin has added or removed somebody since."""
     disputed = [
-        (one, act)
-        for one, act in log.acts(Remove)
-        if is_disputed(log, one) and any(add.admin for _, add in log.all_seats(act.person))
+        (removal, act)
+        for removal, act in log.acts(Remove)
+        if is_disputed(log, removal) and any(add.admin for _, add in log.all_seats(act.person))
     ]
-    answers = [
-        one.id
-        for one, _ in ((*log.admin_acts(Add), *log.admin_acts(Remove)) if disputed else ())
-        if one.seat is not None and log.cause(one.seat) is None
+    admin_change_ids = [
+        change.id
+        for change, _ in ((*log.admin_acts(Add), *log.admin_acts(Remove)) if disputed else ())
+        if change.seat is not None and log.cause(change.seat) is None
     ]
-    return [(one, act) for one, act in disputed if not any(log.knows(later, one.id) for later in answers)]
+    return [
+        (removal, act)
+        for removal, act in disputed
+        if not any(log.knows(admin_change_id, removal.id) for admin_change_id in admin_change_ids)
+    ]
 
 
-def own_disputed(log: ChangeLog, me: AuthorId) -> list[tuple[Change, Remove]]:
+def find_forgettable_removals(log: ChangeLog, me: AuthorId) -> list[tuple[Change, Remove]]:
     """List the removals that a person may forget once members have refused them."""
-    return [(one, act) for one, act in _unsupported(log, me) if one.author == me]
+    return [(removal, act) for removal, act in _unsupported_removals(log, me) if removal.author == me]
 
 
-def without(log: ChangeLog, forgotten: Collection[Cid]) -> ChangeLog:
+def without_changes(log: ChangeLog, change_ids: Collection[Cid]) -> ChangeLog:
     """Leave out some changes, and all that know them."""
-    return ChangeLog(log.circle, log.root).extended(one for one in log.changes if one.id not in forgotten)
+    return ChangeLog(log.circle, log.root).extended(
+        change for change in log.changes if change.id not in change_ids
+    )
 
 
-def _unsupported(log: ChangeLog, person: AuthorId) -> list[tuple[Change, Remove]]:
+def _unsupported_removals(log: ChangeLog, person: AuthorId) -> list[tuple[Change, Remove]]:
     """List the disputed removals by a person, or under void seats, on which no other member has built."""
 
-    def is_theirs(change: Change) -> bool:
+    def is_suspect(change: Change) -> bool:
         return change.author == person or (change.seat is not None and log.is_void(change.seat))
 
-    found = [(one, act) for one, act in log.acts(Remove) if is_theirs(one) and is_disputed(log, one)]
-    others = [one.id for one in (log.changes if found else ()) if not is_theirs(one)]
-    known = {one.id for one in log.between((), others)}
-    return [(one, act) for one, act in found if one.id not in known]
+    disputed = [
+        (removal, act)
+        for removal, act in log.acts(Remove)
+        if is_suspect(removal) and is_disputed(log, removal)
+    ]
+    other_ids = [change.id for change in (log.changes if disputed else ()) if not is_suspect(change)]
+    supported_ids = {change.id for change in log.between((), other_ids)}
+    return [(removal, act) for removal, act in disputed if removal.id not in supported_ids]
 
 
-def _endings(log: ChangeLog, seat: Change) -> list[Change]:
+def _removals_ending_seat(log: ChangeLog, seat: Change) -> list[Change]:
     removals = log.removals(seat.act.person) if isinstance(seat.act, Add) else ()
-    return [one for one, _ in removals if not log.knows(seat.id, one.id)]
+    return [removal for removal, _ in removals if not log.knows(seat.id, removal.id)]
 
 
-def _stale_seats(held: ChangeLog, merged: ChangeLog, sender: AuthorId) -> set[Cid]:
+def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId) -> set[Cid]:
     """Find the seats under which a sender's changes are stale. Only the held changes make a seat dead."""
-    final = {loss.device for _, loss in held.acts(Lost) if loss.final}
-    dead: set[Cid | None] = set()
-    stale: set[Cid] = set()
-    for seat, add in merged.acts(Add):
-        if seat.id in held:
-            is_void, has_ended = held.is_void(seat.id), held.has_ended(seat.id)
+    finally_lost_devices = {loss.device for _, loss in stored_log.acts(Lost) if loss.final}
+    dead_seats: set[Cid | None] = set()
+    stale_seats: set[Cid] = set()
+    for seat, add in merged_log.acts(Add):
+        if seat.id in stored_log:
+            is_void, has_ended = stored_log.is_void(seat.id), stored_log.has_ended(seat.id)
         else:
-            is_void = seat.seat in dead or (seat.author, seat.by) in final
-            has_ended = any(not merged.knows(seat.id, one.id) for one, _ in held.removals(add.person))
+            is_void = seat.seat in dead_seats or (seat.author, seat.by) in finally_lost_devices
+            has_ended = any(
+                not merged_log.knows(seat.id, removal.id) for removal, _ in stored_log.removals(add.person)
+            )
         if is_void or has_ended:
-            dead.add(seat.id)
-            if add.person == sender or (is_void and seat.seat in stale):
-                stale.add(seat.id)
-    return stale
+            dead_seats.add(seat.id)
+            if add.person == sender or (is_void and seat.seat in stale_seats):
+                stale_seats.add(seat.id)
+    return stale_seats
 
 
-def _if_grave(held: ChangeLog, merged: ChangeLog, removals: Iterable[Change]) -> ChangeLog:
-    """Add removals with all that they know if somebody then ceases to be an admin; else return `held`."""
-    log = held.extended(merged.between(held.heads, [one.id for one in removals]))
-    return log if log is not held and _admins(held) - _admins(log) else held
+def _extend_if_admin_is_lost(
+    stored_log: ChangeLog, merged_log: ChangeLog, removals: Iterable[Change]
+) -> ChangeLog:
+    """Add removals with all that they know if somebody then ceases to be an admin; else return
+    `stored_log`.
+    """
+    log = stored_log.extended(merged_log.between(stored_log.heads, [removal.id for removal in removals]))
+    return log if log is not stored_log and _admins(stored_log) - _admins(log) else stored_log
 
 
 def _admins(log: ChangeLog) -> set[AuthorId]:

@@ -97,7 +97,7 @@ class ChangeLog:
         waiting: dict[Cid, list[Change]] = {}
         while ready:
             change = ready.popleft()
-            if missing := next((one for one in change.parents if one not in log), None):
+            if missing := next((parent for parent in change.parents if parent not in log), None):
                 waiting.setdefault(missing, []).append(change)
             elif log._append(change):
                 ready.extend(waiting.pop(change.id, ()))
@@ -106,15 +106,17 @@ class ChangeLog:
     def received(self, changes: Sequence[Change], sender: AuthorId, device: DeviceId) -> ChangeLog:
         """Add the changes of a peer who is a member without them or with them (rule 7)."""
         log = self.extended(changes)
-        if log._has_flood_since(self, sender):
-            by_admins = (one.id for place, one in enumerate(log.changes) if not log._plain >> place & 1)
+        if log._exceeds_plain_limits(self, sender):
+            by_admins = (change.id for place, change in enumerate(log.changes) if not log._plain >> place & 1)
             log = self.extended(log.between(self.heads, by_admins))
         if log is self or (sender, device) in log.lost:
             return self
         if self.seats(sender):
             return log
         # Until the loss is final, a thief could come back as a person whom the lost device adds.
-        doubtful = {one.id for one in log.changes[len(self.changes) :] if (one.author, one.by) in log.lost}
+        doubtful = {
+            change.id for change in log.changes[len(self.changes) :] if (change.author, change.by) in log.lost
+        }
         return log if {seat.id for seat, _ in log.seats(sender)} - log.made_under(doubtful) else self
 
     def signed(self, act: Act, *, author: AuthorId, key: SigningKey, time: int) -> ChangeLog:
@@ -139,51 +141,51 @@ class ChangeLog:
             log = log.extended([change])
             if change.id not in log:
                 raise NotEntitled("the change is not valid")
-            if log._has_flood_since(self, author):
+            if log._exceeds_plain_limits(self, author):
                 raise NotEntitled("only an admin can make more changes")
             if is_last:
                 return log
 
     def acts(self, kind: type[A]) -> list[tuple[Change, A]]:
         """List the changes of one act, void ones too."""
-        return self._listed(self._acts.get(kind, 0), kind)
+        return self._changes_in_mask(self._acts.get(kind, 0), kind)
 
     def admin_acts(self, kind: type[A]) -> list[tuple[Change, A]]:
         """List those changes of one act that were made under an admin's seat, void ones too."""
-        return self._listed(self._acts.get(kind, 0) & ~self._plain, kind)
+        return self._changes_in_mask(self._acts.get(kind, 0) & ~self._plain, kind)
 
     def all_seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
         """List the seats that a person has or had."""
-        return self._listed(self._seats.get(person, 0), Add)
+        return self._changes_in_mask(self._seats.get(person, 0), Add)
 
     def seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
         """List the seats that make a person a member (rule 4)."""
         return [seat for seat in self.all_seats(person) if self.cause(seat[0].id) is None]
 
     def removals(self, person: AuthorId) -> list[tuple[Change, Remove]]:
-        return self._listed(self._removals.get(person, 0), Remove)
+        return self._changes_in_mask(self._removals.get(person, 0), Remove)
 
     def cause(self, seat: Cid) -> Cid | None:
         """Return a change that ended a seat or made it void."""
         place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
         return None if place is None else self.changes[place].id
 
-    def first_cause(self, seat: Cid) -> Cid | None:
+    def first_end_cause(self, seat: Cid) -> Cid | None:
         """Return the change that arrived first among those that ended a seat or made it void."""
         place = self._places[seat]
         causes = [marks[place] for marks in (self._ended, self._void) if place in marks]
         return self.changes[min(causes)].id if causes else None
 
-    def came_before(self, change: Cid, other: Cid) -> bool:
+    def arrived_before(self, change: Cid, other: Cid) -> bool:
         return self._places[change] < self._places[other]
 
     def made_under(self, changes: Iterable[Cid]) -> set[Cid]:
         """Find the seats that go back to some changes, and those changes themselves."""
-        found = set(changes)
+        change_ids = set(changes)
         for seat, _ in self.acts(Add):
-            if seat.seat in found:
-                found.add(seat.id)
-        return found
+            if seat.seat in change_ids:
+                change_ids.add(seat.id)
+        return change_ids
 
     def is_void(self, change: Cid) -> bool:
         return self._places[change] in self._void
@@ -236,120 +238,127 @@ class ChangeLog:
 
     def between(self, held: Iterable[Cid], heads: Iterable[Cid]) -> list[Change]:
         """List the changes up to `heads` that a holder of others may lack, parents first."""
-        return [self.changes[place] for place in _bits(self._closure(heads) & ~self._closure(held))]
+        return [
+            self.changes[place]
+            for place in _bit_positions(self._ancestor_mask(heads) & ~self._ancestor_mask(held))
+        ]
 
-    def _has_flood_since(self, before: ChangeLog, sender: AuthorId) -> bool:
-        if self._plain == before._plain:
+    def _exceeds_plain_limits(self, earlier_log: ChangeLog, sender: AuthorId) -> bool:
+        if self._plain == earlier_log._plain:
             return False
-        own = [place for place in _bits(self._plain) if self.changes[place].author == sender]
-        brings_too_many = len(own) > MAX_PLAIN_PER_SENDER and own[-1] >= len(before.changes)
+        sender_places = [
+            place for place in _bit_positions(self._plain) if self.changes[place].author == sender
+        ]
+        brings_too_many = len(sender_places) > MAX_PLAIN_PER_SENDER and sender_places[-1] >= len(
+            earlier_log.changes
+        )
         return brings_too_many or self._plain.bit_count() > MAX_PLAIN_CHANGES
 
-    def _listed(self, places: int, kind: type[A]) -> list[tuple[Change, A]]:
-        changes = (self.changes[place] for place in _bits(places))
+    def _changes_in_mask(self, mask: int, kind: type[A]) -> list[tuple[Change, A]]:
+        changes = (self.changes[place] for place in _bit_positions(mask))
         return [(change, change.act) for change in changes if isinstance(change.act, kind)]
 
-    def _closure(self, changes: Iterable[Cid]) -> int:
-        found = 0
+    def _ancestor_mask(self, changes: Iterable[Cid]) -> int:
+        mask = 0
         for change in changes:
             if (place := self._places.get(change)) is not None:
-                found |= self._knows[place] | 1 << place
-        return found
+                mask |= self._knows[place] | 1 << place
+        return mask
 
     def _append(self, change: Change) -> bool:
-        place, knows = len(self.changes), self._closure(change.parents)
-        if change.id in self or place >= MAX_CHANGES or not self._is_valid(change, knows):
+        place, ancestors = len(self.changes), self._ancestor_mask(change.parents)
+        if change.id in self or place >= MAX_CHANGES or not self._is_valid(change, ancestors):
             return False
         self.changes.append(change)
         self._places[change.id] = place
-        self._knows.append(knows)
+        self._knows.append(ancestors)
         self.heads.difference_update(change.parents)
         self.heads.add(change.id)
         act = change.act
-        _include(self._acts, type(act), place)
+        _set_bit(self._acts, type(act), place)
         if change.seat is not None and not self._admin_seats >> self._places[change.seat] & 1:
             self._plain |= 1 << place
         if isinstance(act, Add | Link | ReaderLink | Follows | SetMailbox | OldEpoch | Former):
-            self._note_voidable(change, place)
+            self._index_voidable(change, place)
         if isinstance(act, Add):
-            self._note_seat(act, place)
+            self._apply_seat(act, place)
         elif isinstance(act, Remove):
-            self._note_removal(act, place)
+            self._apply_removal(act, place)
         elif isinstance(act, Lost):
-            self._note_loss(act, place)
+            self._apply_loss(act, place)
         return True
 
-    def _is_valid(self, change: Change, knows: int) -> bool:
-        if change.circle != self.circle or self._losses.get((change.author, change.by), 0) & knows:
+    def _is_valid(self, change: Change, ancestors: int) -> bool:
+        if change.circle != self.circle or self._losses.get((change.author, change.by), 0) & ancestors:
             return False
         if change.seat is None:
             return root_begun_by(change) == self.root
         seat, act = self._places.get(change.seat), change.act
-        if seat is None or not (self._seats.get(change.author, 0) & knows) >> seat & 1:
+        if seat is None or not (self._seats.get(change.author, 0) & ancestors) >> seat & 1:
             return False
-        if self._removals.get(change.author, 0) & knows & ~self._knows[seat]:
+        if self._removals.get(change.author, 0) & ancestors & ~self._knows[seat]:
             return False
         is_leaving = isinstance(act, Remove) and act.quit and act.person == change.author
         is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows | SetMailbox)
         return is_for_members or bool(self._admin_seats >> seat & 1)
 
-    def _note_voidable(self, change: Change, place: int) -> None:
+    def _index_voidable(self, change: Change, place: int) -> None:
         """No held removal or loss can know a change that arrives after it."""
-        _include(self._voidable, (change.author, change.by), place)
-        for loss in _bits(self._losses.get((change.author, change.by), 0) & self._final_losses):
+        _set_bit(self._voidable, (change.author, change.by), place)
+        for loss in _bit_positions(self._losses.get((change.author, change.by), 0) & self._final_losses):
             self._void.setdefault(place, loss)
         if change.seat is not None:
-            _include(self._voidable, self._places[change.seat], place)
+            _set_bit(self._voidable, self._places[change.seat], place)
             if (cause := self.cause(change.seat)) is not None:
                 self._void.setdefault(place, self._places[cause])
 
-    def _note_seat(self, add: Add, place: int) -> None:
-        _include(self._seats, add.person, place)
+    def _apply_seat(self, add: Add, place: int) -> None:
+        _set_bit(self._seats, add.person, place)
         self._admin_seats |= add.admin << place
         self._ending_keys |= (not add.past) << place
-        for removal in _bits(self._removals.get(add.person, 0) & ~self._knows[place]):
+        for removal in _bit_positions(self._removals.get(add.person, 0) & ~self._knows[place]):
             self._ended.setdefault(place, removal)
 
-    def _note_removal(self, removal: Remove, place: int) -> None:
-        _include(self._removals, removal.person, place)
+    def _apply_removal(self, removal: Remove, place: int) -> None:
+        _set_bit(self._removals, removal.person, place)
         self._ending_keys |= 1 << place
         self._ending_links |= (not removal.quit) << place
-        for seat in _bits(self._seats.get(removal.person, 0)):
+        for seat in _bit_positions(self._seats.get(removal.person, 0)):
             self._ended.setdefault(seat, place)
-            self._make_void(self._voidable.get(seat, 0), place)
+            self._mark_void(self._voidable.get(seat, 0), place)
 
-    def _note_loss(self, loss: Lost, place: int) -> None:
+    def _apply_loss(self, loss: Lost, place: int) -> None:
         self.lost.add(loss.device)
-        _include(self._losses, loss.device, place)
+        _set_bit(self._losses, loss.device, place)
         self._ending_keys |= 1 << place
         if self._seats.get(loss.retraction.author, 0) & self._admin_seats & self._knows[place]:
             self._ending_links |= 1 << place
         if loss.final:
             self._final_losses |= 1 << place
-            self._make_void(self._voidable.get(loss.device, 0), place)
+            self._mark_void(self._voidable.get(loss.device, 0), place)
 
-    def _make_void(self, changes: int, cause: int) -> None:
+    def _mark_void(self, mask: int, cause: int) -> None:
         """Mark those that the cause does not know, and all that were made under them."""
-        due = list(_bits(changes & ~self._knows[cause]))
-        while due:
-            if (place := due.pop()) not in self._void:
+        pending = list(_bit_positions(mask & ~self._knows[cause]))
+        while pending:
+            if (place := pending.pop()) not in self._void:
                 self._void[place] = cause
-                due += _bits(self._voidable.get(place, 0))
+                pending += _bit_positions(self._voidable.get(place, 0))
 
 
 def root_begun_by(first: Change) -> bytes:
     return first.id if isinstance(first.act, Add) and first.act.continues else ORIGINAL
 
 
-def _include(sets: dict[K, int], key: K, place: int) -> None:
-    sets[key] = sets.get(key, 0) | 1 << place
+def _set_bit(masks: dict[K, int], key: K, place: int) -> None:
+    masks[key] = masks.get(key, 0) | 1 << place
 
 
-def _bits(places: int) -> Iterator[int]:
-    while places:
-        lowest = places & -places
+def _bit_positions(mask: int) -> Iterator[int]:
+    while mask:
+        lowest = mask & -mask
         yield lowest.bit_length() - 1
-        places ^= lowest
+        mask ^= lowest
 
 
 add_aliases(globals())

@@ -8,53 +8,56 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Add, Change, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 
-_ONE_COMMAND_MS = 60_000
+_SAME_COMMAND_MS = 60_000
 """Bound on the time between the changes of one command."""
 
 
 def followed_team(circle: AnyCircle | None) -> str | None:
     """Return the audience of a section's team; None for any other circle."""
-    return circle.follows if isinstance(circle, Team) else None
+    return circle.followed_team_id if isinstance(circle, Team) else None
 
 
-def due_people(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
+def people_due_for_removal(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
     """Find a section's people who are out of its team, or whom no member of the team stands behind."""
     if team is None:
         return frozenset()
     # Members refuse the team's seat of a removed admin's guest. A member's guest may just be new.
     return frozenset(
-        one
-        for one in section.people - team.people
-        if one in team.former or team.people.isdisjoint(section.added_by(one))
+        person
+        for person in section.people - team.people
+        if person in team.former or team.people.isdisjoint(section.added_by(person))
     )
 
 
-def removals_by(admin: AuthorId, section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
+def people_to_remove(admin: AuthorId, section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
     """Find the people whom a person's machine removes from a section (rule 1)."""
     is_entitled = team is not None and admin in section.admins and admin in team.people
-    return due_people(section, team) if is_entitled else frozenset()
+    return people_due_for_removal(section, team) if is_entitled else frozenset()
 
 
-def is_made_by_admin(section: AnyCircle, team: AnyCircle, person: AuthorId) -> bool:
-    """Tell whether an admin of the team stands behind a person's seat. Anybody can write `follows`."""
+def is_added_by_team_admin(section: AnyCircle, team: AnyCircle, person: AuthorId) -> bool:
+    """Tell whether an admin of the team stands behind a person's seat.
+
+    Anybody can write `followed_team_id`.
+    """
     return section.owner in team.removers & team.people or not team.admins.isdisjoint(
         section.added_by(person)
     )
 
 
-def picked_since(section: AnyCircle, admin: AuthorId, time: int) -> set[AuthorId]:
+def people_added_since(section: AnyCircle, admin: AuthorId, time: int) -> set[AuthorId]:
     """Find the people whom an admin added to a section after a time, in ms since 1970."""
-    if not isinstance(section, Team) or section.follows is None:
+    if not isinstance(section, Team) or section.followed_team_id is None:
         return set()
     seats = section.log.acts(Add)
     return {add.person for seat, add in seats if seat.author == admin and seat.time > time} & section.people
 
 
-def repetitions(section: Team, removals: Iterable[tuple[Change, Remove]]) -> list[Cid]:
+def find_repeated_removals(section: Team, team_removals: Iterable[tuple[Change, Remove]]) -> list[Cid]:
     """Find the removals in a section that the same commands wrote as some removals from its team."""
     return [
         change.id
-        for cause, act in removals
+        for team_removal, act in team_removals
         for change, _ in section.log.removals(act.person)
-        if change.by == cause.by and 0 <= change.time - cause.time <= _ONE_COMMAND_MS
+        if change.by == team_removal.by and 0 <= change.time - team_removal.time <= _SAME_COMMAND_MS
     ]

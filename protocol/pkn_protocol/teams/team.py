@@ -67,39 +67,49 @@ class Team:
 
     @cached_property
     def admins(self) -> frozenset[AuthorId]:
-        return frozenset(one for one in self.removers if any(add.admin for _, add in self.log.seats(one)))
+        return frozenset(
+            person for person in self.removers if any(add.admin for _, add in self.log.seats(person))
+        )
 
     @cached_property
     def readers(self) -> frozenset[AuthorId]:
         """The members who may not change pages (SPEC, Roles)."""
-        ever = {add.person for _, add in self.log.acts(Add) if add.role == READER}
-        return frozenset(one for one in ever - self.admins if self.reader_seats(one))
+        ever_readers = {add.person for _, add in self.log.acts(Add) if add.role == READER}
+        return frozenset(person for person in ever_readers - self.admins if self.reader_seats(person))
 
     @cached_property
-    def follows(self) -> str | None:
+    def followed_team_id(self) -> str | None:
         """The id of the team that this circle is a section of. The first act that counts decides."""
         log = self.log
-        said = [
-            (log.order(one.id), act.team) for one, act in log.admin_acts(Follows) if not log.is_void(one.id)
+        candidates = [
+            (log.order(change.id), act.team)
+            for change, act in log.admin_acts(Follows)
+            if not log.is_void(change.id)
         ]
-        return min((one for one in said if one[1] != self.id), default=(None, None))[1]
+        return min((candidate for candidate in candidates if candidate[1] != self.id), default=(None, None))[
+            1
+        ]
 
     @cached_property
-    def mailbox(self) -> str | None:
+    def mailbox_hint(self) -> str | None:
         """The last hint of the mailbox: empty if it has ended, None if there never was one."""
         log = self.log
-        said = [
-            (log.order(one.id), act.hint)
-            for one, act in log.admin_acts(SetMailbox)
-            if not log.is_void(one.id)
+        hints = [
+            (log.order(change.id), act.hint)
+            for change, act in log.admin_acts(SetMailbox)
+            if not log.is_void(change.id)
         ]
-        return max(said, default=(None, None))[1]
+        return max(hints, default=(None, None))[1]
 
     @cached_property
-    def mailbox_move(self) -> Cid | None:
+    def last_mailbox_move(self) -> Cid | None:
         """The last change that moved the mailbox."""
         log = self.log
-        moves = (one.id for one, act in log.admin_acts(SetMailbox) if act.moves and not log.is_void(one.id))
+        moves = (
+            change.id
+            for change, act in log.admin_acts(SetMailbox)
+            if act.moves and not log.is_void(change.id)
+        )
         return max(moves, key=log.order, default=None)
 
     @cached_property
@@ -111,9 +121,9 @@ class Team:
     @property
     def mailbox_update(self) -> Cid | None:
         """The deciding change, if it may have changed the place without a move."""
-        if len(changes := self.mailbox_changes) < 2 or not self.mailbox:
+        if len(changes := self.mailbox_changes) < 2 or not self.mailbox_hint:
             return None
-        return None if self.mailbox_move in (changes[-1].id, *changes[-1].parents) else changes[-1].id
+        return None if self.last_mailbox_move in (changes[-1].id, *changes[-1].parents) else changes[-1].id
 
     @cached_property
     def removers(self) -> frozenset[AuthorId]:
@@ -124,7 +134,7 @@ class Team:
 
     @cached_property
     def former(self) -> frozenset[AuthorId]:
-        return frozenset(act.person for _, act in self._mentions) - self.people
+        return frozenset(act.person for _, act in self._person_acts) - self.people
 
     @cached_property
     def voided(self) -> frozenset[AuthorId]:
@@ -137,35 +147,38 @@ class Team:
     @cached_property
     def never_seated(self) -> frozenset[AuthorId]:
         """The people all of whose seats are void."""
-        return self.former - {act.person for change, act in self._mentions if not self.log.is_void(change)}
+        return self.former - {act.person for change, act in self._person_acts if not self.log.is_void(change)}
 
     @cached_property
     def names(self) -> Mapping[AuthorId, str]:
         """The names in the circle, those of former members too."""
-        return {act.person: act.name for _, act in self._mentions if act.name}
+        return {act.person: act.name for _, act in self._person_acts if act.name}
 
     @cached_property
     def leavers(self) -> Mapping[AuthorId, bool]:
         """The plain members whom release 0.3 lets come back, and whether they had the past."""
-        log, out = self.log, self.former - self.removers
+        log, former_non_admins = self.log, self.former - self.removers
         return {
             act.person: act.past
-            for change, act in self._mentions
-            if act.person in out
+            for change, act in self._person_acts
+            if act.person in former_non_admins
             and len(log.removals(act.person)) <= MAX_RETURNS
             and not log.is_void(change)
             and (isinstance(act, Add) or act.quit)
-            and all(how.quit or log.knows(change, removal.id) for removal, how in log.removals(act.person))
+            and all(
+                removal_act.quit or log.knows(change, removal.id)
+                for removal, removal_act in log.removals(act.person)
+            )
         }
 
     @cached_property
     def links(self) -> Mapping[bytes, tuple[int, bool]]:
         """The earliest end of each link, and whether it is suspended, by its public key."""
-        found: dict[bytes, tuple[int, bool]] = {}
+        links: dict[bytes, tuple[int, bool]] = {}
         for change, link in self._link_acts:
-            until, suspended = found.get(link.key, (link.until, False))
-            found[link.key] = min(until, link.until), suspended or self.log.is_suspended(change.id)
-        return found
+            until, suspended = links.get(link.key, (link.until, False))
+            links[link.key] = min(until, link.until), suspended or self.log.is_suspended(change.id)
+        return links
 
     @cached_property
     def reader_links(self) -> frozenset[bytes]:
@@ -178,7 +191,7 @@ class Team:
         keys = ((tag, key) for tag, key in self.epochs.items() if isinstance(self.log[key].act, Key))
         return min((tag for tag, key in keys if self.log.may_write_under(key)), default=None)
 
-    def has_ended(self, tag: bytes) -> bool:
+    def has_epoch_ended(self, tag: bytes) -> bool:
         return tag != self.writing_tag
 
     def role_of(self, person: AuthorId) -> str:
@@ -201,20 +214,20 @@ class Team:
             if role == READER and not any(self.log.knows(other, seat) for other, _ in seats)
         ]
 
-    def epochs_before_reader(self, person: AuthorId) -> frozenset[bytes]:
+    def epochs_before_demotion(self, person: AuthorId) -> frozenset[bytes]:
         """Find the tags of the held epochs under which a reader may still have written as a writer."""
         log = self.log
         seats = sorted(log.all_seats(person), key=lambda seat: log.order(seat[0].id))
         if seats[0][1].role == READER and not any(add.admin or add.role == WRITER for _, add in seats):
             return frozenset()
-        marks = self.reader_seats(person)
+        reader_seats = self.reader_seats(person)
         return frozenset(
             tag
             for tag, key in self.epochs.items()
-            if not (isinstance(log[key].act, Key) and any(log.knows(key, one) for one in marks))
+            if not (isinstance(log[key].act, Key) and any(log.knows(key, seat) for seat in reader_seats))
         )
 
-    def link_act(self, key: bytes, until: int) -> Link | ReaderLink:
+    def build_link_act(self, key: bytes, until: int) -> Link | ReaderLink:
         """Build the act that gives a held link another end. It keeps the link's kind."""
         return ReaderLink(key, until) if key in self.reader_links else Link(key, until)
 
@@ -231,7 +244,7 @@ class Team:
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
         return frozenset(seat.author for seat, _ in self.log.seats(person))
 
-    def oldest_first(self) -> list[bytes]:
+    def epoch_tags_in_order(self) -> list[bytes]:
         """List the tags of the held epochs."""
         return sorted(self.epochs, key=lambda tag: (self.log.order(self.epochs[tag]), tag))
 
@@ -241,7 +254,9 @@ class Team:
     def readable_by(self, person: AuthorId) -> list[bytes]:
         """List the tags of the held epochs whose keys a person may have."""
         seats = [seat.id for seat, _ in self.log.seats(person)]
-        return [tag for tag, key in self.epochs.items() if any(self.log.entitles(one, key) for one in seats)]
+        return [
+            tag for tag, key in self.epochs.items() if any(self.log.entitles(seat, key) for seat in seats)
+        ]
 
     def ever_readable_by(self, person: AuthorId) -> set[bytes]:
         """Find the tags of the held epochs whose keys a person may have got, also before a removal."""
@@ -256,12 +271,14 @@ class Team:
 
     def brought_in_by(self, changes: Collection[Cid]) -> set[AuthorId]:
         """Find the members who owe their seat, or being an admin, to some changes alone."""
-        tainted = self.log.made_under(changes)
+        derived_ids = self.log.made_under(changes)
         return {
-            one
-            for one in self.people
+            person
+            for person in self.people
             if all(
-                seat.id in tainted for seat, add in self.log.seats(one) if add.admin or one not in self.admins
+                seat.id in derived_ids
+                for seat, add in self.log.seats(person)
+                if add.admin or person not in self.admins
             )
         }
 
@@ -270,12 +287,12 @@ class Team:
         return [*self.log.acts(Link), *self.log.admin_acts(ReaderLink)]
 
     @cached_property
-    def _mentions(self) -> list[tuple[Cid, Add | Former]]:
+    def _person_acts(self) -> list[tuple[Cid, Add | Former]]:
         """The changes that name people; the one that counts most is last."""
         log = self.log
-        found: list[tuple[Cid, Add | Former]] = [(one.id, act) for one, act in log.acts(Add)]
-        found += [(one.id, act) for one, act in log.acts(Former) if not log.is_void(one.id)]
-        return sorted(found, key=lambda one: (not log.is_void(one[0]), log.order(one[0])))
+        mentions: list[tuple[Cid, Add | Former]] = [(change.id, act) for change, act in log.acts(Add)]
+        mentions += [(change.id, act) for change, act in log.acts(Former) if not log.is_void(change.id)]
+        return sorted(mentions, key=lambda mention: (not log.is_void(mention[0]), log.order(mention[0])))
 
 
 AnyCircle: TypeAlias = NamedCircle | Team

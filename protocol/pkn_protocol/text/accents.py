@@ -14,7 +14,7 @@ from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.normal import without_accents
 
-_ACCENTED = {
+_ACCENTED_LETTERS = {
     "de": ("ä", "ö", "ü", "é"),
     "es": ("á", "é", "í", "ó", "ú"),
     "fr": ("é", "è", "ê", "ë", "à", "â", "î", "ï", "û"),
@@ -33,36 +33,40 @@ class Respelling(NamedTuple):
     stem: int
 
 
-def respellings(word: str, langs: Collection[str]) -> list[Respelling]:
+def accented_spellings(word: str, langs: Collection[str]) -> list[Respelling]:
     """List the spellings of a normal word that have another stem than it has without accents.
 
     Most of them are no words.
     """
-    spoken = sorted(_ACCENTED.keys() & map(primary, langs))
-    return [found for lang in spoken for found in _respellings(without_accents(word), lang)]
+    accented_langs = sorted(_ACCENTED_LETTERS.keys() & map(primary, langs))
+    return [
+        respelling
+        for lang in accented_langs
+        for respelling in _spellings_in_language(without_accents(word), lang)
+    ]
 
 
 @word_cache(maxsize=2048)
-def _respellings(plain: str, lang: str) -> tuple[Respelling, ...]:
-    if not (plain.isascii() and plain.isalpha()):
+def _spellings_in_language(plain_word: str, lang: str) -> tuple[Respelling, ...]:
+    if not (plain_word.isascii() and plain_word.isalpha()):
         return ()
-    local = LocalStemmer(lang) if lang in LOCAL_STEMMERS else None
+    local_stemmer = LocalStemmer(lang) if lang in LOCAL_STEMMERS else None
 
     def stems_of(word: str) -> list[int]:
-        return [local.stem_of(word)] if local else analyse(word, lang)
+        return [local_stemmer.stem_of(word)] if local_stemmer else analyse(word, lang)
 
-    plain_stems = stems_of(plain)
+    plain_stems = stems_of(plain_word)
     return tuple(
         Respelling(word, lang, stem)
-        for word in _with_one_accent(plain, lang)
+        for word in _single_accent_variants(plain_word, lang)
         for stem in stems_of(word)
         if stem not in plain_stems
     )
 
 
-def _with_one_accent(plain: str, lang: str) -> Iterator[str]:
-    for accented in _ACCENTED[lang]:
+def _single_accent_variants(plain_word: str, lang: str) -> Iterator[str]:
+    for accented in _ACCENTED_LETTERS[lang]:
         letters = without_accents(accented)
-        for at in range(max(0, len(plain) - _ENDING_CHARS), len(plain)):
-            if plain.startswith(letters, at):
-                yield plain[:at] + accented + plain[at + len(letters) :]
+        for position in range(max(0, len(plain_word) - _ENDING_CHARS), len(plain_word)):
+            if plain_word.startswith(letters, position):
+                yield plain_word[:position] + accented + plain_word[position + len(letters) :]

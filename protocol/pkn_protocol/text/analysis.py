@@ -24,10 +24,10 @@ STEM_BITS = 24
 _STEM_BYTES = STEM_BITS // 8
 
 # Bounds of the memory of tokens, some 5 MiB a language when full.
-_CACHE_TOKENS = 20_000
-_CACHE_TOKEN_CHARS = 64
-_CACHE_TOKEN_STEMS = 8
-_CACHE_HASHES = 16_384
+_MAX_CACHED_TOKENS = 20_000
+_MAX_CACHED_TOKEN_CHARS = 64
+_MAX_CACHED_TOKEN_STEMS = 8
+_MAX_CACHED_HASHES = 16_384
 
 _TOKEN = re.compile(r"\S+")
 _ASCII_WORD = re.compile("[0-9a-z]+")
@@ -37,7 +37,7 @@ UNSPACED = re.compile(
     "\u31f0-\u31ff\u3400-\u4dbf\u4e00-\u9fff\ua960-\ua97f\uac00-\ud7ff\uf900-\ufaff\U0001aff0-\U0001afff"
     "\U0001b000-\U0001b16f\U00020000-\U0003ffff]+"
 )
-_ALWAYS_PARTED = " "
+_FINAL_SEPARATOR = " "
 
 
 @value_class
@@ -56,11 +56,11 @@ class Word:
 def analyse(text: str, lang: str) -> list[int]:
     """The hashes of the stems of a text in order, stop words left out. `lang` is a tag of RFC 5646."""
     analyser = Analyser(analysed_as(lang))
-    known = analyser.known.get
+    get_cached = analyser.known.get
     stems: list[int] = []
     for token in text.split():
-        found = known(token)
-        stems += analyser.stems_of(token) if found is None else found
+        cached_stems = get_cached(token)
+        stems += analyser.stems_of(token) if cached_stems is None else cached_stems
     return stems
 
 
@@ -83,8 +83,8 @@ def query_stems(word: str, langs: Iterable[str]) -> frozenset[int]:
     A language adds nothing for its stop words; unstemmed they remain. A word in a script without spaces
     yields its bigrams.
     """
-    spoken = {analysed_as(lang) for lang in langs} | {UNSTEMMED}
-    return frozenset(stem for lang in spoken for stem in analyse(word, lang))
+    languages = {analysed_as(lang) for lang in langs} | {UNSTEMMED}
+    return frozenset(stem for lang in languages for stem in analyse(word, lang))
 
 
 def normal_words(text: str) -> list[str]:
@@ -104,7 +104,7 @@ def is_single_unspaced(word: str) -> bool:
     return len(word) == 1 and UNSPACED.fullmatch(word) is not None
 
 
-@word_cache(maxsize=_CACHE_HASHES)
+@word_cache(maxsize=_MAX_CACHED_HASHES)
 def stem_hash(stem: str) -> int:
     """The 24-bit hash of a stem: the first three bytes of the SHA-256 of its UTF-8, big-endian.
 
@@ -120,7 +120,7 @@ class Analyser:
 
     def __init__(self, language: str) -> None:
         self._language = language
-        self.known = _KNOWN[language]
+        self.known = _TOKEN_CACHES[language]
         self._stop_words = STOP_WORDS.get(language, frozenset())
         # Made at the first word that is new (a quarter of a microsecond).
         self._stemmer: Callable[[str], str] | None = None
@@ -130,14 +130,14 @@ class Analyser:
         if token.isascii():
             # The normal form of ASCII is its small letters, and its words need no look at categories.
             stems = map(self.stem_of, _ASCII_WORD.findall(token.lower()))
-            found = tuple([stem for stem in stems if stem is not None])
+            token_stems = tuple([stem for stem in stems if stem is not None])
         else:
-            found = tuple(self._read(token))
-        if len(token) <= _CACHE_TOKEN_CHARS and len(found) <= _CACHE_TOKEN_STEMS:
-            if len(self.known) >= _CACHE_TOKENS:
+            token_stems = tuple(self._non_ascii_stems(token))
+        if len(token) <= _MAX_CACHED_TOKEN_CHARS and len(token_stems) <= _MAX_CACHED_TOKEN_STEMS:
+            if len(self.known) >= _MAX_CACHED_TOKENS:
                 self.known.clear()
-            self.known[token] = found
-        return found
+            self.known[token] = token_stems
+        return token_stems
 
     def stem_of(self, word: str) -> int | None:
         """The hash of a normal word's stem; None for a stop word."""
@@ -145,12 +145,12 @@ class Analyser:
         if word in self._stop_words:
             return None
         # Most new tokens are known words with other signs or capitals.
-        if (known := self.known.get(word)) and word.isascii() and word.isalnum() and word.islower():
-            return known[0]
-        stem = without_accents(self._stemmed(word))
+        if (cached_stems := self.known.get(word)) and word.isascii() and word.isalnum() and word.islower():
+            return cached_stems[0]
+        stem = without_accents(self._apply_stemmer(word))
         return stem_hash(stem) if stem else None
 
-    def _read(self, token: str) -> Iterator[int]:
+    def _non_ascii_stems(self, token: str) -> Iterator[int]:
         normal = normal_form(token)
         for first, last, unspaced in pieces(normal):
             if unspaced:
@@ -159,7 +159,7 @@ class Analyser:
             elif (stem := self.stem_of(normal[first:last])) is not None:
                 yield stem
 
-    def _stemmed(self, word: str) -> str:
+    def _apply_stemmer(self, word: str) -> str:
         if self._language == UNSTEMMED:
             return word
         if self._stemmer is None:
@@ -169,7 +169,9 @@ class Analyser:
 
 # Tokens to their stems, a language each. Threads may share them: single operations of a dict are atomic, and
 # all threads would store the same.
-_KNOWN: dict[str, dict[str, tuple[int, ...]]] = {language: WordDict() for language in (*LANGUAGES, UNSTEMMED)}
+_TOKEN_CACHES: dict[str, dict[str, tuple[int, ...]]] = {
+    language: WordDict() for language in (*LANGUAGES, UNSTEMMED)
+}
 
 
 def pieces(normal: str) -> Iterator[tuple[int, int, bool]]:
@@ -179,25 +181,25 @@ def pieces(normal: str) -> Iterator[tuple[int, int, bool]]:
             yield *match.span(), False
         return
     start = -1
-    for place, char in enumerate(normal + _ALWAYS_PARTED):
+    for position, char in enumerate(normal + _FINAL_SEPARATOR):
         # Letters, marks and numbers; a word does not begin with a mark.
         kind = category(char)[0]
         if start < 0:
             if kind in "LN":
-                start = place
+                start = position
         elif kind not in "LMN":
-            yield from _by_script(normal, start, place)
+            yield from _split_by_script(normal, start, position)
             start = -1
 
 
-def _by_script(normal: str, start: int, end: int) -> Iterator[tuple[int, int, bool]]:
+def _split_by_script(normal: str, start: int, end: int) -> Iterator[tuple[int, int, bool]]:
     """A run of letters, marks and numbers, cut where a script without spaces begins or ends."""
-    place = start
+    position = start
     for match in UNSPACED.finditer(normal, start, end):
-        yield from _without_leading_marks(normal, place, match.start(), unspaced=False)
+        yield from _without_leading_marks(normal, position, match.start(), unspaced=False)
         yield from _without_leading_marks(normal, *match.span(), unspaced=True)
-        place = match.end()
-    yield from _without_leading_marks(normal, place, end, unspaced=False)
+        position = match.end()
+    yield from _without_leading_marks(normal, position, end, unspaced=False)
 
 
 def _without_leading_marks(
@@ -213,5 +215,5 @@ def _bigrams(start: int, end: int) -> Iterator[tuple[int, int]]:
     """The pairs of neighbours in a run; a single character stands alone."""
     if end - start == 1:
         yield start, end
-    for place in range(start, end - 1):
-        yield place, place + 2
+    for position in range(start, end - 1):
+        yield position, position + 2

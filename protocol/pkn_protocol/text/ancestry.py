@@ -24,40 +24,42 @@ class Ancestry(Generic[V]):
 
     def upto(self, versions: Iterable[V]) -> set[V]:
         """Return the versions and all that they were written from."""
-        found = set[V]()
+        ancestors = set[V]()
         waiting = list(versions)
         while waiting:
             version = waiting.pop()
-            if version not in found:
-                found.add(version)
+            if version not in ancestors:
+                ancestors.add(version)
                 waiting += self._parents.get(version, ())
-        return found
+        return ancestors
 
     def newest(self, versions: Iterable[V]) -> list[V]:
         """Return those of the versions that no other of them was written from, in the given order."""
-        wanted = list(dict.fromkeys(versions))
-        old = self.upto(parent for version in wanted for parent in self._parents.get(version, ()))
-        return [version for version in wanted if version not in old]
+        candidates = list(dict.fromkeys(versions))
+        ancestors = self.upto(parent for version in candidates for parent in self._parents.get(version, ()))
+        return [version for version in candidates if version not in ancestors]
 
     def in_order(self, versions: Collection[V], age: Callable[[V], tuple[int, bytes]]) -> list[V]:
         """Return the versions oldest first, each behind those that it was written from."""
-        known = set(versions)
-        lacking = {version: known.intersection(self._parents.get(version, ())) for version in versions}
-        later: dict[V, list[V]] = {version: [] for version in versions}
-        for version, parents in lacking.items():
+        included = set(versions)
+        pending_parents = {
+            version: included.intersection(self._parents.get(version, ())) for version in versions
+        }
+        children: dict[V, list[V]] = {version: [] for version in versions}
+        for version, parents in pending_parents.items():
             for parent in parents:
-                later[parent].append(version)
-        ready = [(age(version), version) for version, parents in lacking.items() if not parents]
+                children[parent].append(version)
+        ready = [(age(version), version) for version, parents in pending_parents.items() if not parents]
         heapify(ready)
-        found = []
+        ordered = []
         while ready:
             _, version = heappop(ready)
-            found.append(version)
-            for one in later[version]:
-                lacking[one].discard(version)
-                if not lacking[one]:
-                    heappush(ready, (age(one), one))
-        return found
+            ordered.append(version)
+            for child in children[version]:
+                pending_parents[child].discard(version)
+                if not pending_parents[child]:
+                    heappush(ready, (age(child), child))
+        return ordered
 
     def common(self, one: Collection[V], other: Collection[V]) -> list[V]:
         """Return the nearest versions that both sides were written from."""
@@ -83,24 +85,31 @@ def plan_merge(
 
     Where two people merged the same versions, there are several nearest ancestors. Their merge is the base.
     """
-    left = MAX_BASES
+    bases_left = MAX_BASES
 
-    def plan(some: Iterable[V]) -> MergePlan[V]:
-        ordered = sorted(some, key=age)
-        return tuple((one, base(ordered[:at], one) if at else ()) for at, one in enumerate(ordered))
+    def plan_versions(group: Iterable[V]) -> MergePlan[V]:
+        ordered = sorted(group, key=age)
+        return tuple(
+            (version, plan_base(ordered[:index], version) if index else ())
+            for index, version in enumerate(ordered)
+        )
 
-    def base(done: Collection[V], version: V) -> MergePlan[V]:
-        nonlocal left
-        nearest = ancestry.common(done, [version])
-        left -= len(nearest)
-        return plan(nearest) if left >= 0 else ()
+    def plan_base(merged_versions: Collection[V], version: V) -> MergePlan[V]:
+        nonlocal bases_left
+        nearest = ancestry.common(merged_versions, [version])
+        bases_left -= len(nearest)
+        return plan_versions(nearest) if bases_left >= 0 else ()
 
-    return plan(versions)
+    return plan_versions(versions)
 
 
-def versions_in(plan: MergePlan[V]) -> list[V]:
+def versions_in_plan(plan: MergePlan[V]) -> list[V]:
     """List all versions whose texts a merge reads."""
-    return [one for version, base in plan for one in (version, *versions_in(base))]
+    return [
+        needed_version
+        for version, base_plan in plan
+        for needed_version in (version, *versions_in_plan(base_plan))
+    ]
 
 
 def run_merge(
@@ -112,14 +121,14 @@ def run_merge(
         TooDifferent: comparing them would take too long.
     """
     (first, _), *others = plan
-    text, done, conflicts, is_based = text_of(first) or "", [first], 0, True
-    for version, of_base in others:
-        base = _base_text(of_base, text_of)
+    text, merged_versions, conflicts, is_based = text_of(first) or "", [first], 0, True
+    for version, base_plan in others:
+        base = _base_text(base_plan, text_of)
         is_based = is_based and base is not None
-        names = (", ".join(filter(None, map(name, done))), name(version))
+        names = (", ".join(filter(None, map(name, merged_versions))), name(version))
         merged = merge_texts(base, text, text_of(version) or "", names)
         text, conflicts = merged.text, conflicts + merged.conflicts
-        done.append(version)
+        merged_versions.append(version)
     return MergedVersions(MergedText(text, conflicts), is_based)
 
 
@@ -137,10 +146,10 @@ def merge_versions(
 
 def _base_text(plan: MergePlan[V], text_of: Callable[[V], str | None]) -> str | None:
     text = text_of(plan[0][0]) if plan else None
-    for version, base in plan[1:]:
-        if text is None or (further := text_of(version)) is None:
+    for version, base_plan in plan[1:]:
+        if text is None or (next_text := text_of(version)) is None:
             return None
-        text = merge_bases(_base_text(base, text_of), text, further)
+        text = merge_bases(_base_text(base_plan, text_of), text, next_text)
     return text
 
 

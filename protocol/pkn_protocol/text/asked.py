@@ -18,17 +18,17 @@ from pkn_protocol.text.forms import (
     exact_name,
     numbers,
     read_pieces,
-    stop_names,
+    stop_word_names,
     umlauts,
     without_points,
 )
 from pkn_protocol.text.normal import normal_form
 
-_SIGNS_TO_SPACES = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256))
-_SHARP = re.compile("#(?<=[a-z]#)")
-_REMEMBERED_CHARS = 24
+_PUNCTUATION_TO_SPACES = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256))
+_SHARP_SUFFIX = re.compile("#(?<=[a-z]#)")
+_MAX_CACHED_TOKEN_CHARS = 24
 """The words of tokens up to this length are remembered: some 3 MiB when full."""
-_BEGINNING = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
+_PREFIX_QUERY = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
 
 
 class AskedWord(NamedTuple):
@@ -48,7 +48,7 @@ class AskedWord(NamedTuple):
 
 def asked_words(text: str) -> list[AskedWord]:
     """The words of a question. A run of a script without spaces is one word, of any length."""
-    return [word for token in text.split() for word in _asked(token)]
+    return [word for token in text.split() for word in _parse_query_token(token)]
 
 
 def plain_words(text: str) -> list[str]:
@@ -56,45 +56,49 @@ def plain_words(text: str) -> list[str]:
     words: list[str] = []
     # One phrase may be looked for in a thousand texts, so plain ASCII is read a paragraph at a time.
     for paragraph in text.split("\n\n"):
-        if paragraph.isascii() and not _has_name(small := paragraph.lower()):
-            found = small.encode().translate(_SIGNS_TO_SPACES).decode().split()
+        if paragraph.isascii() and not _may_have_symbol_name(lowered := paragraph.lower()):
+            ascii_words = lowered.encode().translate(_PUNCTUATION_TO_SPACES).decode().split()
             words += (
-                found
-                if max(map(len, found), default=0) <= WORD_CHARS
-                else [word[:WORD_CHARS] for word in found]
+                ascii_words
+                if max(map(len, ascii_words), default=0) <= WORD_CHARS
+                else [word[:WORD_CHARS] for word in ascii_words]
             )
         else:
             for token in paragraph.split():
-                words += _known_words(token) if len(token) <= _REMEMBERED_CHARS else _token_words(token)
+                words += (
+                    _cached_token_words(token)
+                    if len(token) <= _MAX_CACHED_TOKEN_CHARS
+                    else _token_words(token)
+                )
     return words
 
 
-def _has_name(normal: str) -> bool:
+def _may_have_symbol_name(normal: str) -> bool:
     """Tell whether a text may have a name with signs, as `read_pieces` finds them."""
-    return "++" in normal or ".net" in normal or ("#" in normal and _SHARP.search(normal) is not None)
+    return "++" in normal or ".net" in normal or ("#" in normal and _SHARP_SUFFIX.search(normal) is not None)
 
 
 def _token_words(token: str) -> tuple[str, ...]:
     normal = normal_form(token)
     if normal.isalpha() and UNSPACED.search(normal) is None:
         return (normal[:WORD_CHARS],)
-    return tuple(map(_cut, read_pieces(normal)))
+    return tuple(map(_truncated_word, read_pieces(normal)))
 
 
-_known_words = word_cache(maxsize=8192)(_token_words)
+_cached_token_words = word_cache(maxsize=8192)(_token_words)
 
 
-def _asked(token: str) -> Iterator[AskedWord]:
+def _parse_query_token(token: str) -> Iterator[AskedWord]:
     normal = normal_form(token)
-    if (beginning := _BEGINNING.fullmatch(normal)) is not None:
-        word = beginning[1][:WORD_CHARS]
+    if (prefix_match := _PREFIX_QUERY.fullmatch(normal)) is not None:
+        word = prefix_match[1][:WORD_CHARS]
         yield AskedWord(word, word, is_beginning=True)
         return
-    found = list(read_pieces(normal))
-    joined = tuple(compounds(normal)) if len(found) > 1 else ()
-    cased, named = tuple(cased_names(token)), stop_names(token)
-    for piece in found:
-        word = _cut(piece)
+    pieces = list(read_pieces(normal))
+    compound_forms = tuple(compounds(normal)) if len(pieces) > 1 else ()
+    capitalised_names, named_stop_words = tuple(cased_names(token)), stop_word_names(token)
+    for piece in pieces:
+        word = _truncated_word(piece)
         if piece.kind is PieceKind.NAME:
             # Of C# the analysis reads the C, and nothing of an emoji.
             yield AskedWord(word, word, names=(word,), exact=(word,))
@@ -105,11 +109,15 @@ def _asked(token: str) -> Iterator[AskedWord]:
             yield AskedWord(word, word, names=name, exact=name if len(word) == 1 else ())
         else:
             plain = without_points(word)
-            forms = (*joined, *umlauts(word), *(() if plain == word else (plain,)))
-            names = (ALIASES[word],) if word in ALIASES else (word.upper(),) if word in named else ()
-            yield AskedWord(word, word, forms, names, tuple(name for name in cased if name.lower() == word))
+            forms = (*compound_forms, *umlauts(word), *(() if plain == word else (plain,)))
+            names = (
+                (ALIASES[word],) if word in ALIASES else (word.upper(),) if word in named_stop_words else ()
+            )
+            yield AskedWord(
+                word, word, forms, names, tuple(name for name in capitalised_names if name.lower() == word)
+            )
     yield from (AskedWord(number, "", exact=(number,)) for number in numbers(normal))
 
 
-def _cut(piece: Piece) -> str:
+def _truncated_word(piece: Piece) -> str:
     return piece.word if piece.kind is PieceKind.RUN else piece.word[:WORD_CHARS]

@@ -9,17 +9,17 @@ from hashlib import blake2b
 
 from pkn_protocol.values import value_class
 
-BEGIN, MIDDLE, END = "<" * 7, "=" * 7, ">" * 7
+BEGIN_MARKER, MIDDLE_MARKER, END_MARKER = "<" * 7, "=" * 7, ">" * 7
 MAX_WORDINGS = 16
 """Wordings in one place, and places within each other. No merge has more versions."""
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
-NAMED_MARK = re.compile(rf"^({BEGIN}|{END}) (.*)", re.MULTILINE)
+NAMED_MARKER = re.compile(rf"^({BEGIN_MARKER}|{END_MARKER}) (.*)", re.MULTILINE)
 """A merge that the user asks for names the authors at its marks. In a stored text, such a line is quoted."""
 _Wordings = list[list[int]]
 
 
 @value_class
-class Dispute:
+class ConflictBlock:
     """The lines from `begin` to before `end`, marks included. Each wording is the numbers of its lines."""
 
     begin: int
@@ -32,103 +32,121 @@ def split_lines(text: str) -> list[str]:
     return _LINE.findall(text)
 
 
-def disputes_in(lines: Sequence[str]) -> list[Dispute]:
+def find_conflicts(lines: Sequence[str]) -> list[ConflictBlock]:
     """Find the places with several wordings. The marks of three versions nest, and count as one place."""
-    found: list[Dispute] = []
+    conflicts: list[ConflictBlock] = []
     # Each open place has its first line and its sides. A side is one wording, unless it has a place within.
-    opened: list[tuple[int, list[_Wordings]]] = []
-    marks = [line.rstrip("\r\n") for line in lines]
-    middles = _middles(marks)
-    for number, mark in enumerate(marks):
-        if mark == BEGIN and len(opened) < MAX_WORDINGS:
-            opened.append((number, [[[]]]))
-        elif opened and number in middles:
-            opened[-1][1].append([[]])
-        elif opened and mark == END:
-            begin, sides = opened.pop()
-            wordings = [one for side in sides for one in side]
+    open_blocks: list[tuple[int, list[_Wordings]]] = []
+    bare_lines = [line.rstrip("\r\n") for line in lines]
+    separators = _find_separators(bare_lines)
+    for number, bare_line in enumerate(bare_lines):
+        if bare_line == BEGIN_MARKER and len(open_blocks) < MAX_WORDINGS:
+            open_blocks.append((number, [[[]]]))
+        elif open_blocks and number in separators:
+            open_blocks[-1][1].append([[]])
+        elif open_blocks and bare_line == END_MARKER:
+            begin, sides = open_blocks.pop()
+            wordings = [wording for side in sides for wording in side]
             # A text that only lists the marks has no words between them.
-            is_place = len(sides) > 1 and len(wordings) <= MAX_WORDINGS and any(wordings)
-            if is_place:
-                while found and found[-1].begin > begin:
-                    found.pop()
-                found.append(Dispute(begin, number + 1, wordings))
-            if opened:
-                _extend(opened[-1][1][-1], wordings if is_place else [list(range(begin, number + 1))])
-        elif opened:
-            _extend(opened[-1][1][-1], [[number]])
-    return found
+            is_conflict = len(sides) > 1 and len(wordings) <= MAX_WORDINGS and any(wordings)
+            if is_conflict:
+                while conflicts and conflicts[-1].begin > begin:
+                    conflicts.pop()
+                conflicts.append(ConflictBlock(begin, number + 1, wordings))
+            if open_blocks:
+                _extend_wordings(
+                    open_blocks[-1][1][-1], wordings if is_conflict else [list(range(begin, number + 1))]
+                )
+        elif open_blocks:
+            _extend_wordings(open_blocks[-1][1][-1], [[number]])
+    return conflicts
 
 
-def pairs_in(lines: Sequence[str]) -> list[tuple[Dispute, list[str]]]:
+def find_two_way_conflicts(lines: Sequence[str]) -> list[tuple[ConflictBlock, list[str]]]:
     """Find the places with two wordings and their authors, unless a wording has a line like a mark."""
-    marks = [NAMED_MARK.sub(r"\1", line).rstrip("\r\n") for line in lines]
+    bare_lines = [NAMED_MARKER.sub(r"\1", line).rstrip("\r\n") for line in lines]
     return [
-        (place, [lines[at][len(BEGIN) :].strip() for at in (place.begin, place.end - 1)])
-        for place in disputes_in(marks)
-        if marks[place.begin : place.end].count(MIDDLE) == 1
+        (
+            conflict,
+            [lines[index][len(BEGIN_MARKER) :].strip() for index in (conflict.begin, conflict.end - 1)],
+        )
+        for conflict in find_conflicts(bare_lines)
+        if bare_lines[conflict.begin : conflict.end].count(MIDDLE_MARKER) == 1
     ]
 
 
-def _middles(marks: Sequence[str]) -> set[int]:
+def _find_separators(bare_lines: Sequence[str]) -> set[int]:
     """Find the lines that part wordings. Underlines and the marks of quoted conflicts look the same."""
-    found, is_quoted = set[int](), False
-    opened: list[dict[int, bool]] = []
-    for number, mark in enumerate(marks):
-        if mark == BEGIN:
-            opened.append({})
-        elif opened and mark == MIDDLE:
-            above = marks[number - 1]
-            opened[-1][number] = is_quoted or (len(above) == len(MIDDLE) and above[0].isalnum())
-        elif opened and mark == END:
-            is_text = opened.pop()
-            found.update([at for at in is_text if not is_text[at]] or is_text)
-        is_quoted = mark.startswith(f"{BEGIN} ") or (is_quoted and mark not in (BEGIN, MIDDLE, END))
-    return found
+    separators, is_quoted = set[int](), False
+    open_blocks: list[dict[int, bool]] = []
+    for number, bare_line in enumerate(bare_lines):
+        if bare_line == BEGIN_MARKER:
+            open_blocks.append({})
+        elif open_blocks and bare_line == MIDDLE_MARKER:
+            above = bare_lines[number - 1]
+            open_blocks[-1][number] = is_quoted or (len(above) == len(MIDDLE_MARKER) and above[0].isalnum())
+        elif open_blocks and bare_line == END_MARKER:
+            is_text = open_blocks.pop()
+            separators.update([index for index in is_text if not is_text[index]] or is_text)
+        is_quoted = bare_line.startswith(f"{BEGIN_MARKER} ") or (
+            is_quoted and bare_line not in (BEGIN_MARKER, MIDDLE_MARKER, END_MARKER)
+        )
+    return separators
 
 
-def _extend(side: _Wordings, further: _Wordings) -> None:
-    side += [list(side[-1]) for _ in further[len(side) :]]
-    for at, wording in enumerate(side):
-        wording += further[min(at, len(further) - 1)]
+def _extend_wordings(side: _Wordings, additions: _Wordings) -> None:
+    side += [list(side[-1]) for _ in additions[len(side) :]]
+    for index, wording in enumerate(side):
+        wording += additions[min(index, len(additions) - 1)]
 
 
-def named_disputes(lines: Sequence[str]) -> dict[str, Dispute]:
+def conflicts_by_name(lines: Sequence[str]) -> dict[str, ConflictBlock]:
     """Name each place by its words and its turn among equal ones, so that a choice finds it after edits."""
-    alike = defaultdict(list)
-    for one in disputes_in(lines):
-        words = "".join(lines[one.begin : one.end]).rstrip().encode(errors="replace")
-        alike[blake2b(words, digest_size=6).hexdigest()].append(one)
-    return {f"{name}-{at}-{len(same)}": one for name, same in alike.items() for at, one in enumerate(same)}
+    by_digest = defaultdict(list)
+    for conflict in find_conflicts(lines):
+        content = "".join(lines[conflict.begin : conflict.end]).rstrip().encode(errors="replace")
+        by_digest[blake2b(content, digest_size=6).hexdigest()].append(conflict)
+    return {
+        f"{digest}-{index}-{len(duplicates)}": conflict
+        for digest, duplicates in by_digest.items()
+        for index, conflict in enumerate(duplicates)
+    }
 
 
-def after_choice(text: str, name: str, kept: int | None) -> str | None:
+def resolve_conflict(text: str, name: str, choice: int | None) -> str | None:
     """Keep one wording of a place, or with None all of them. Return None if the text lacks it."""
     lines = split_lines(text)
-    place = named_disputes(lines).get(name)
-    if place is None or not (kept is None or 0 <= kept < len(place.wordings)):
+    conflict = conflicts_by_name(lines).get(name)
+    if conflict is None or not (choice is None or 0 <= choice < len(conflict.wordings)):
         return None
-    return after_choices(lines, [(place, kept)])
+    return resolve_conflicts(lines, [(conflict, choice)])
 
 
-def after_choices(lines: Sequence[str], choices: Sequence[tuple[Dispute, int | None]]) -> str:
+def resolve_conflicts(lines: Sequence[str], choices: Sequence[tuple[ConflictBlock, int | None]]) -> str:
     """Keep one wording of each place, or with None all of them. The places are in order."""
-    left = list(lines)
-    for place, kept in reversed(choices):
-        left[place.begin : place.end] = _chosen(lines, place, kept)
-    return "".join(left)
+    resolved = list(lines)
+    for conflict, choice in reversed(choices):
+        resolved[conflict.begin : conflict.end] = _chosen_lines(lines, conflict, choice)
+    return "".join(resolved)
 
 
-def _chosen(lines: Sequence[str], place: Dispute, kept: int | None) -> list[str]:
-    numbers = sorted({at for one in place.wordings for at in one}) if kept is None else place.wordings[kept]
-    if kept is None and _is_paragraph(lines, place):
+def _chosen_lines(lines: Sequence[str], conflict: ConflictBlock, choice: int | None) -> list[str]:
+    numbers = (
+        sorted({index for wording in conflict.wordings for index in wording})
+        if choice is None
+        else conflict.wordings[choice]
+    )
+    if choice is None and _is_paragraph(lines, conflict):
         # Otherwise two paragraphs would become one.
-        firsts = {one[0] for one in place.wordings if one} - set(numbers[:1])
-        return ["\n" * (at in firsts) + lines[at] for at in numbers]
-    return [lines[at] for at in numbers]
+        paragraph_starts = {wording[0] for wording in conflict.wordings if wording} - set(numbers[:1])
+        return ["\n" * (index in paragraph_starts) + lines[index] for index in numbers]
+    return [lines[index] for index in numbers]
 
 
-def _is_paragraph(lines: Sequence[str], place: Dispute) -> bool:
-    around = (*lines[max(place.begin - 1, 0) : place.begin], *lines[place.end : place.end + 1])
-    is_prose = all(lines[at][:1].isalpha() for one in place.wordings for at in one[:1])
-    return is_prose and not "".join(around).strip()
+def _is_paragraph(lines: Sequence[str], conflict: ConflictBlock) -> bool:
+    adjacent_lines = (
+        *lines[max(conflict.begin - 1, 0) : conflict.begin],
+        *lines[conflict.end : conflict.end + 1],
+    )
+    is_prose = all(lines[index][:1].isalpha() for wording in conflict.wordings for index in wording[:1])
+    return is_prose and not "".join(adjacent_lines).strip()

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pkn_protocol.text.matching import LineMatcher, lines_of
 
 _WORD = re.compile(r"\w+")
-_ALIKE = 0.5
+_MIN_SIMILARITY = 0.5
 """Share of common words from which on a line is another wording, not another line."""
 _MAX_LINE_PAIRS = 200_000
 """Pairs of lines compared by their words in one place."""
@@ -26,59 +26,64 @@ def with_left_out(whole: str, cutting: str) -> str:
     Raises:
         TooDifferent: comparing them would take too long.
     """
-    (before, end), (after, _) = _spaced(whole), _spaced(cutting)
-    found: list[_Line] = []
+    (before, trailing_blanks), (after, _) = _non_blank_lines(whole), _non_blank_lines(cutting)
+    merged: list[_Line] = []
     matcher = LineMatcher(None, [line.text for line in before], [line.text for line in after])
     for tag, a_from, a_to, b_from, b_to in matcher.get_opcodes():
         old, new = before[a_from:a_to], after[b_from:b_to]
-        found += old if tag == "equal" else _reworded(old, new)
+        merged += old if tag == "equal" else _apply_rewordings(old, new)
     lines: list[str] = []
     gap = 0
-    for line in found:
-        lines += [""] * max(gap, line.above)
+    for line in merged:
+        lines += [""] * max(gap, line.blanks_above)
         lines.append(line.text)
-        gap = line.below
-    return "\n".join([*lines, *[""] * end])
+        gap = line.blanks_below
+    return "\n".join([*lines, *[""] * trailing_blanks])
 
 
 class _Line(NamedTuple):
     """A line that is not empty, the empty ones above it, and how many it needs below."""
 
     text: str
-    above: int
-    below: int = 0
+    blanks_above: int
+    blanks_below: int = 0
 
 
-def _spaced(text: str) -> tuple[list[_Line], int]:
+def _non_blank_lines(text: str) -> tuple[list[_Line], int]:
     """The lines of a text that are not empty, and the number of empty ones at its end."""
-    found: list[_Line] = []
+    lines: list[_Line] = []
     gap = 0
     for line in lines_of(text):
         if line:
-            found.append(_Line(line, gap))
+            lines.append(_Line(line, gap))
         gap = 0 if line else gap + 1
-    return found, gap
+    return lines, gap
 
 
-def _reworded(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]:
+def _apply_rewordings(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]:
     """The old lines, with each new one in the place of that which it rewords, or as a further one."""
-    words = [] if len(old) * len(new) > _MAX_LINE_PAIRS else [_words(line) for line in old]
-    found: list[_Line] = []
-    at = 0
+    old_words = [] if len(old) * len(new) > _MAX_LINE_PAIRS else [_word_set(line) for line in old]
+    merged: list[_Line] = []
+    position = 0
     for number, line in enumerate(new):
-        mine = _words(line)
-        match = next((place for place in range(at, len(words)) if _are_alike(words[place], mine)), None)
+        new_words = _word_set(line)
+        match = next(
+            (index for index in range(position, len(old_words)) if _are_alike(old_words[index], new_words)),
+            None,
+        )
         if match is None:
-            found.append(line._replace(below=new[number + 1].above if number + 1 < len(new) else 1))
+            merged.append(
+                line._replace(blanks_below=new[number + 1].blanks_above if number + 1 < len(new) else 1)
+            )
         else:
-            found += [*old[at:match], line._replace(above=old[match].above)]
-            at = match + 1
-    return [*found, *old[at:]]
+            merged += [*old[position:match], line._replace(blanks_above=old[match].blanks_above)]
+            position = match + 1
+    return [*merged, *old[position:]]
 
 
-def _words(line: _Line) -> set[str]:
+def _word_set(line: _Line) -> set[str]:
     return set(_WORD.findall(line.text.casefold()))
 
 
-def _are_alike(one: set[str], other: set[str]) -> bool:
-    return 2 * len(one & other) >= _ALIKE * (len(one) + len(other))
+def _are_alike(first_words: set[str], second_words: set[str]) -> bool:
+    return 2 * len(first_words & second_words) >= _MIN_SIMILARITY * (len(first_words) + len(second_words))

@@ -27,30 +27,34 @@ def diff3(base: list[str], one: list[str], other: list[str]) -> Iterator[list[st
     Raises:
         TooDifferent: comparing the sequences would take too long.
     """
-    in_one, in_other = _kept(base, one), _kept(base, other)
+    in_one, in_other = _unchanged_positions(base, one), _unchanged_positions(base, other)
     stable = [(index, in_one[index], in_other[index]) for index in in_one if index in in_other]
     base_from = one_from = other_from = 0
     for base_to, one_to, other_to in (*stable, (len(base), len(one), len(other))):
-        was, a, b = base[base_from:base_to], one[one_from:one_to], other[other_from:other_to]
-        if b in (was, a):
-            yield a
-        elif a == was:
-            yield b
+        base_chunk, one_chunk, other_chunk = (
+            base[base_from:base_to],
+            one[one_from:one_to],
+            other[other_from:other_to],
+        )
+        if other_chunk in (base_chunk, one_chunk):
+            yield one_chunk
+        elif one_chunk == base_chunk:
+            yield other_chunk
         else:
-            yield Conflict(was, a, b)
+            yield Conflict(base_chunk, one_chunk, other_chunk)
         yield base[base_to : base_to + 1]
         base_from, one_from, other_from = base_to + 1, one_to + 1, other_to + 1
 
 
 def narrowed(conflict: Conflict) -> Iterator[list[str] | Conflict]:
     """Split a conflict at the elements that both sides share: these need no decision."""
-    one, other = conflict.one, conflict.other
-    for tag, one_from, one_to, other_from, other_to in LineMatcher(None, one, other).get_opcodes():
-        chunk = one[one_from:one_to]
-        yield chunk if tag == "equal" else Conflict([], chunk, other[other_from:other_to])
+    left, right = conflict.one, conflict.other
+    for tag, left_from, left_to, right_from, right_to in LineMatcher(None, left, right).get_opcodes():
+        chunk = left[left_from:left_to]
+        yield chunk if tag == "equal" else Conflict([], chunk, right[right_from:right_to])
 
 
-def _kept(base: Sequence[str], changed: Sequence[str]) -> dict[int, int]:
+def _unchanged_positions(base: Sequence[str], changed: Sequence[str]) -> dict[int, int]:
     """Map the position of each kept element to its new position, in order."""
     blocks = LineMatcher(None, base, changed).get_matching_blocks()
     return {old + step: new + step for old, new, length in blocks for step in range(length)}

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pkn_protocol.text.matching import LineMatcher, lines_of
 
-_AROUND = 3
+_CONTEXT_LINES = 3
 """Unchanged lines before and after a change, as diff has them."""
 
 
@@ -16,19 +16,19 @@ def unified_diff(before: str, after: str, names: tuple[str, str]) -> str:
     Raises:
         TooDifferent: comparing them would take too long.
     """
-    lines = list(_lines(_whole_lines(before), _whole_lines(after)))
+    lines = list(_diff_lines(_split_lines(before), _split_lines(after)))
     return "\n".join([f"--- {names[0]}", f"+++ {names[1]}", *lines, ""]) if lines else ""
 
 
-def _whole_lines(text: str) -> list[str]:
+def _split_lines(text: str) -> list[str]:
     lines = lines_of(text)
     return lines[:-1] if text.endswith("\n") else lines
 
 
-def _lines(a: list[str], b: list[str]) -> Iterator[str]:
-    for group in LineMatcher(None, a, b).get_grouped_opcodes(_AROUND):
+def _diff_lines(a: list[str], b: list[str]) -> Iterator[str]:
+    for group in LineMatcher(None, a, b).get_grouped_opcodes(_CONTEXT_LINES):
         (_, a_from, _, b_from, _), (_, _, a_to, _, b_to) = group[0], group[-1]
-        yield f"@@ -{_range(a_from, a_to)} +{_range(b_from, b_to)} @@"
+        yield f"@@ -{_format_range(a_from, a_to)} +{_format_range(b_from, b_to)} @@"
         for tag, a1, a2, b1, b2 in group:
             if tag == "equal":
                 yield from (f" {line}" for line in a[a1:a2])
@@ -37,6 +37,6 @@ def _lines(a: list[str], b: list[str]) -> Iterator[str]:
                 yield from (f"+{line}" for line in b[b1:b2])
 
 
-def _range(start: int, end: int) -> str:
+def _format_range(start: int, end: int) -> str:
     """Lines as diff counts them: from 1, and an empty range from the line before it."""
     return str(end) if end - start == 1 else f"{start + 1 if end > start else start},{end - start}"

@@ -21,12 +21,12 @@ ALIASES = {"cpp": "c++", "csharp": "c#", "dotnet": ".net", "fsharp": "f#", "gola
 CASED_NAMES = frozenset({"Go", "R"})
 """Names that are another word in small letters."""
 _GIVEN_NAMES = ("Al", "Don", "Ella", "Will")
-STOP_NAMES = frozenset(
+STOP_WORD_NAMES = frozenset(
     {*_GIVEN_NAMES, *(word.upper() for words in STOP_WORDS.values() for word in words)}
     - {"A", "AND", "I", "NOT", "OF", "OR", "THE"}
 )
 """Stop words that name something if they are written so. They are hashed in capitals."""
-_BEFORE_NET = ("ado", "asp", "ml", "vb")
+_DOTNET_PREFIXES = ("ado", "asp", "ml", "vb")
 
 _MAX_COMPOUND_PARTS = 4
 """Longer compounds are addresses and paths, which people type with their separators."""
@@ -34,27 +34,27 @@ _SEPARATORS = "-_.'’‐‑"
 _SEPARATOR = re.compile(f"[{_SEPARATORS}]")
 # These begin only where a word does. A try from each letter of a long word would take quadratic time.
 _COMPOUND = re.compile(rf"(?<![^\W_])[^\W_]++(?:[{_SEPARATORS}][^\W_]+)+")
-_GROUPED = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
+_GROUPED_DIGITS = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
 _NUMBERS = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
 _NEGATION = re.compile("(?i)(?:don)?['’]t")
-_HUMPS = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
-_HUMP = re.compile("[A-Z]?[a-z]+")
+_CAMEL_CASE = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
+_CAMEL_CASE_PART = re.compile("[A-Z]?[a-z]+")
 _IDEOGRAPH = lazy_pattern("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
 _EMOJI = re.compile(
     "[\U0001f1e6-\U0001f1ff]{2}"
     "|[\u231a-\u23ff\u2600-\u27bf\u2b00-\u2bff\U0001f300-\U0001f3fa\U0001f400-\U0001faff]"
 )
 # Vowel points, signs of recitation, tatweel, and the dots that writers of Hindi and Bengali leave out.
-_POINTS = re.compile(
+_VOWEL_POINTS = re.compile(
     "[\u0591-\u05bd\u05bf\u05c1\u05c2\u05c4\u05c5\u05c7\u0610-\u061a\u0640\u064b-\u065f\u0670\u06d6-\u06dc"
     "\u06df-\u06e8\u06ea-\u06ed\u0711\u0730-\u074a\u08d3-\u08e1\u08e3-\u08ff\u093c\u09bc]+"
 )
-_ONE_FORM = str.maketrans(
+_LETTER_VARIANTS = str.maketrans(
     "\u0671\u0649\u06cc\u06a9\u0629\u06c1\u06d5", "\u0627\u064a\u064a\u0643\u0647\u0647\u0647"
 )
 """Letters that keyboards and habits exchange: alef, yeh, kaf and heh."""
-_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
+_HEBREW_AND_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
 """Words of the scripts from Hebrew on. No earlier one has points or digits of its own."""
 _DIGIT = re.compile(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
@@ -87,20 +87,22 @@ def read_pieces(normal: str) -> Iterator[Piece]:
         while emoji and emoji[0][0] < start:
             yield Piece(*emoji.pop(0), PieceKind.NAME)
         yield (
-            Piece(start, end, normal[start:end], PieceKind.RUN) if unspaced else _word_at(normal, start, end)
+            Piece(start, end, normal[start:end], PieceKind.RUN) if unspaced else _piece_at(normal, start, end)
         )
-    for one in emoji:
-        yield Piece(*one, PieceKind.NAME)
+    for symbol in emoji:
+        yield Piece(*symbol, PieceKind.NAME)
 
 
-def _word_at(normal: str, start: int, end: int) -> Piece:
+def _piece_at(normal: str, start: int, end: int) -> Piece:
     """A word, or the name that it is a part of."""
     word = normal[start:end]
     if word not in AMBIGUOUS_WORDS:
         return Piece(start, end, word, PieceKind.WORD)
     if word == "net":
         before = normal[: max(start - 1, 0)]
-        if normal[start - 1 : start] == "." and (not before[-1:].isalnum() or before.endswith(_BEFORE_NET)):
+        if normal[start - 1 : start] == "." and (
+            not before[-1:].isalnum() or before.endswith(_DOTNET_PREFIXES)
+        ):
             return Piece(start - 1, end, ".net", PieceKind.NAME)
         return Piece(start, end, word, PieceKind.WORD)
     for sign, name in (("#", f"{word}#"), ("\u266f", f"{word}#"), ("++", f"{word}++")):
@@ -112,12 +114,17 @@ def _word_at(normal: str, start: int, end: int) -> Piece:
 
 def in_run(run: Piece) -> Iterator[Piece]:
     """What a run is found by: pairs of neighbours, and characters that are words by themselves."""
-    alone = run.end - run.start == 1
-    for at, char in enumerate(run.word, run.start):
-        if at + 1 < run.end:
-            yield Piece(at, at + 2, run.word[at - run.start : at - run.start + 2], PieceKind.NAME)
-        if alone or _IDEOGRAPH.match(char):
-            yield Piece(at, at + 1, char, PieceKind.NAME)
+    is_single_char = run.end - run.start == 1
+    for position, char in enumerate(run.word, run.start):
+        if position + 1 < run.end:
+            yield Piece(
+                position,
+                position + 2,
+                run.word[position - run.start : position - run.start + 2],
+                PieceKind.NAME,
+            )
+        if is_single_char or _IDEOGRAPH.match(char):
+            yield Piece(position, position + 1, char, PieceKind.NAME)
 
 
 def exact_name(word: str) -> str:
@@ -129,11 +136,11 @@ def without_points(word: str) -> str:
     """A normal word as most readers type it: no vowel points, one form of each letter, ASCII digits."""
     if word.isascii():
         return word
-    return normalize("NFC", _LATER_SCRIPTS.sub(_as_typed, normalize("NFD", word)))
+    return normalize("NFC", _HEBREW_AND_LATER_SCRIPTS.sub(_simplify_spelling, normalize("NFD", word)))
 
 
-def _as_typed(match: re.Match[str]) -> str:
-    plain = _POINTS.sub("", match[0]).translate(_ONE_FORM)
+def _simplify_spelling(match: re.Match[str]) -> str:
+    plain = _VOWEL_POINTS.sub("", match[0]).translate(_LETTER_VARIANTS)
     return _DIGIT.sub(lambda digit: str(decimal(digit[0])), plain)
 
 
@@ -141,8 +148,8 @@ def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator
     """The words that separators part, as one: `wifi` of wi-fi. Not where one is elided, as in l'eau."""
     for match in _COMPOUND.finditer(normal):
         parts = _SEPARATOR.split(match.group())
-        elided = ("'" in match.group() or "’" in match.group()) and not stop_words.isdisjoint(parts)
-        if len(parts) <= _MAX_COMPOUND_PARTS and not elided and not all(map(str.isdecimal, parts)):
+        is_elided = ("'" in match.group() or "’" in match.group()) and not stop_words.isdisjoint(parts)
+        if len(parts) <= _MAX_COMPOUND_PARTS and not is_elided and not all(map(str.isdecimal, parts)):
             yield "".join(parts)
 
 
@@ -150,13 +157,13 @@ def numbers(normal: str) -> Iterator[str]:
     """Versions, dates and amounts, which separators part: `3.11`, and `1000` of 1,000."""
     for match in _NUMBERS.finditer(normal):
         number = match.group()
-        yield re.sub(r"\D", "", number) if _GROUPED.fullmatch(number) else number
+        yield re.sub(r"\D", "", number) if _GROUPED_DIGITS.fullmatch(number) else number
 
 
 def in_camel_case(token: str) -> Iterator[str]:
     """The words of names such as readConfigFile."""
-    for match in _HUMPS.finditer(token):
-        yield from (part.lower() for part in _HUMP.findall(match.group()))
+    for match in _CAMEL_CASE.finditer(token):
+        yield from (part.lower() for part in _CAMEL_CASE_PART.findall(match.group()))
 
 
 def cased_names(token: str) -> Iterator[str]:
@@ -164,9 +171,9 @@ def cased_names(token: str) -> Iterator[str]:
     yield from (word for word in _LETTERS.findall(token) if word in CASED_NAMES)
 
 
-def stop_names(token: str) -> list[str]:
-    """List the `STOP_NAMES` of a token in small letters."""
-    return [word.lower() for word in _LETTERS.findall(_NEGATION.sub("", token)) if word in STOP_NAMES]
+def stop_word_names(token: str) -> list[str]:
+    """List the `STOP_WORD_NAMES` of a token in small letters."""
+    return [word.lower() for word in _LETTERS.findall(_NEGATION.sub("", token)) if word in STOP_WORD_NAMES]
 
 
 def umlauts(word: str) -> Iterator[str]:

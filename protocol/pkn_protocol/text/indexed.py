@@ -37,19 +37,31 @@ def stems_for_index(stems: TextStems, words: Collection[str], title: BothStems |
 
 
 def index_text(
-    text: str, stems: TextStems, lang: str, *, title: str, excerpt: str, seen: Callable[[str], str] | None
+    text: str,
+    stems: TextStems,
+    lang: str,
+    *,
+    title: str,
+    excerpt: str,
+    strip_markup: Callable[[str], str] | None,
 ) -> IndexedText:
     """Index a text with its passages and headings. The arguments are those of `index_passages`."""
-    passages, headings, stems, joined = index_passages(
-        text, stems, lang, title=title, excerpt=excerpt, seen=seen
+    passages, headings, stems, rendered_tokens = index_passages(
+        text, stems, lang, title=title, excerpt=excerpt, strip_markup=strip_markup
     )
-    of_title = both_stems(title, lang)
-    indexed = stems_for_index(stems, listed_words(" ".join((text, *joined))), of_title)
-    named = set(of_title[1])
+    title_stems = both_stems(title, lang)
+    indexed = stems_for_index(stems, listed_words(" ".join((text, *rendered_tokens))), title_stems)
+    title_stem_set = set(title_stems[1])
     # A document has one posting under a key, also where hashes collide.
-    counts = [pair for pair in heading_frequencies(headings, named).items() if pair[0] not in indexed.classes]
-    if not counts:
+    heading_counts = [
+        pair
+        for pair in heading_frequencies(headings, title_stem_set).items()
+        if pair[0] not in indexed.classes
+    ]
+    if not heading_counts:
         return replace(indexed, passages=passages)
-    keys = packed_stems([key for key, count in counts for _ in range(count)])
+    keys = packed_stems([key for key, count in heading_counts for _ in range(count)])
     vector = indexed.vector._replace(stems=indexed.vector.stems + keys)
-    return replace(indexed, vector=vector, passages=passages, headings=sketch_of_counts(counts, 0).classes)
+    return replace(
+        indexed, vector=vector, passages=passages, headings=sketch_of_counts(heading_counts, 0).classes
+    )

@@ -56,12 +56,12 @@ def read_as(lang: str) -> str:
 
 def word_stems(word: str, langs: Collection[str]) -> frozenset[int]:
     """Return the stems that the local index may have for a normal word."""
-    stemmed = LOCAL_STEMMERS.keys() & map(primary, langs)
-    return query_stems(word, langs).union(LocalStemmer(lang).stem_of(word) for lang in stemmed)
+    stemmed_langs = LOCAL_STEMMERS.keys() & map(primary, langs)
+    return query_stems(word, langs).union(LocalStemmer(lang).stem_of(word) for lang in stemmed_langs)
 
 
 @word_cache(maxsize=1024)
-def spelt_stems(word: str, lang: str) -> frozenset[str]:
+def unhashed_stems(word: str, lang: str) -> frozenset[str]:
     """Return a normal word and its stem in a language as letters, which cannot collide as hashes do."""
     forms = {word[:WORD_CHARS], without_points(word[:WORD_CHARS])}
     if algorithm := STEMMERS.get(primary(lang)) or LOCAL_STEMMERS.get(primary(lang)):
@@ -74,16 +74,16 @@ class LocalStemmer:
 
     def __init__(self, language: str) -> None:
         self._algorithm = LOCAL_STEMMERS[language]
-        self._stemmed = stemmer(self._algorithm)
+        self._stem_word = stemmer(self._algorithm)
 
     def stem_of(self, word: str) -> int:
         """Hash a normal word's stem."""
-        return self._hashed(self._stemmed(word[:WORD_CHARS]) or word)
+        return self._hash_stem(self._stem_word(word[:WORD_CHARS]) or word)
 
     def asked_by(self, word: str) -> tuple[int, int]:
         """Hash a question's word also as it is. It is often the stem of its other forms."""
-        return self.stem_of(word), self._hashed(word)
+        return self.stem_of(word), self._hash_stem(word)
 
-    def _hashed(self, stem: str) -> int:
+    def _hash_stem(self, stem: str) -> int:
         # With the language, so that Italian `pane` finds no English `pan`.
         return stem_hash(f"{self._algorithm} {without_accents(stem)}")

@@ -23,7 +23,7 @@ UNSTEMMED = ""
 
 # Frequent words of languages without a stemmer, so that they are not taken for a neighbour. Used by the guess
 # alone; no analysis depends on them.
-_OTHER_WORDS = {
+_OTHER_FREQUENT_WORDS = {
     "cs": "je se na že to s v z do pro jsem jsou ale jak si by nebo od při byl také který už co",
     "da": "og det er ikke at til af på med som jeg den har et vi kan hvor fra skal også men",
     "fi": "ja on ei että oli se hän mutta kun niin ovat tai myös joka minä ole sen kuin mitä",
@@ -39,7 +39,7 @@ _OTHER_WORDS = {
 
 # Scripts that speak for one language: first and last code point. The Cyrillic letters with a language of
 # their own come before the rest of the script.
-_SCRIPTS = sorted(
+_SCRIPT_RANGES = sorted(
     (
         (0x0370, 0x03FF, "el"),
         (0x0400, 0x0403, "ru"),
@@ -71,25 +71,25 @@ _SCRIPTS = sorted(
         (0xAC00, 0xD7A3, "ko"),
     )
 )
-_STARTS = [first for first, _, _ in _SCRIPTS]
-_READ_CHARS = 300
+_SCRIPT_STARTS = [first for first, _, _ in _SCRIPT_RANGES]
+_SAMPLE_CHARS = 300
 """As much of a text's beginning and of its middle is read for the guess: a hundred words together."""
 _SCRIPT_SHARE_DIVISOR = 3
 """A script decides when it has at least one in so many letters."""
-_TELLING_SHARE = 50
+_OWN_LETTERS_DIVISOR = 50
 """A language's own letters decide when they are at least one in so many of the script's."""
-_FEWEST_WORDS = 3
+_MIN_WORDS = 3
 """Fewer words are as often names, or of another language than the note that will grow from them."""
-_STOP_WORD_VALUE = 6
+_FREQUENT_WORD_SCORE = 6
 """What a frequent word says for its language, in the figures of `letters`."""
-_DEFAULT_VALUE = 6
+_DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
-_FENCED = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
+_FENCED_CODE = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
 _CODE = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
 _WORD = re.compile(r"[^\W\d_]+")
-_LANES = Struct(f"<{len(LATIN_LANGUAGES)}H")
+_PACKED_SCORES = Struct(f"<{len(LATIN_LANGUAGES)}H")
 """The figures of all languages, a lane of 16 bits each."""
-_ASCII_WORDS = {code: " " for code in range(128) if not chr(code).isalpha()}
+_NON_LETTERS_TO_SPACES = {code: " " for code in range(128) if not chr(code).isalpha()}
 """Leaves the words of an ASCII text, which is quicker than to look for them."""
 
 
@@ -110,67 +110,72 @@ def guess_language(text: str, default: str) -> str:
 
     A hint for the writer's own machine; what counts on the wire is the record's `lang`.
     """
-    prose = _FENCED.sub(" ", text) if "```" in text else text
-    read = prose
-    if len(prose) > 2 * _READ_CHARS:
+    prose = _FENCED_CODE.sub(" ", text) if "```" in text else text
+    sample = prose
+    if len(prose) > 2 * _SAMPLE_CHARS:
         middle = len(prose) // 2
-        read = f"{prose[:_READ_CHARS]} {prose[middle : middle + _READ_CHARS]}"
-    if "`" in read or "<" in read or "http" in read:
-        read = _CODE.sub(" ", read)
-    return guess_by_telltale_words(read, default) or _by_script(read) or _by_words(read, default) or default
+        sample = f"{prose[:_SAMPLE_CHARS]} {prose[middle : middle + _SAMPLE_CHARS]}"
+    if "`" in sample or "<" in sample or "http" in sample:
+        sample = _CODE.sub(" ", sample)
+    return (
+        guess_by_telltale_words(sample, default)
+        or _guess_by_script(sample)
+        or _guess_by_words(sample, default)
+        or default
+    )
 
 
-def _by_script(text: str) -> str | None:
+def _guess_by_script(text: str) -> str | None:
     if text.isascii():
         return None
-    letters = 0
+    letter_count = 0
     counts: Counter[str] = Counter()
-    for char, times in Counter(text).items():
+    for char, count in Counter(text).items():
         if not char.isalpha():
             continue
-        letters += times
-        place = bisect_right(_STARTS, ord(char)) - 1
-        if place >= 0 and ord(char) <= _SCRIPTS[place][1]:
-            counts[_SCRIPTS[place][2]] += times
+        letter_count += count
+        index = bisect_right(_SCRIPT_STARTS, ord(char)) - 1
+        if index >= 0 and ord(char) <= _SCRIPT_RANGES[index][1]:
+            counts[_SCRIPT_RANGES[index][2]] += count
     # Japanese writes Han with Kana between, Chinese has none; Ukrainian and Serbian write letters that
     # Russian lacks among those that it has.
-    for own, shared in (("ja", "zh"), ("uk", "ru"), ("sr", "ru")):
-        if counts[own] and counts[own] * _TELLING_SHARE >= counts[shared]:
-            counts[own] += counts.pop(shared, 0)
-    if sum(counts.values()) * _SCRIPT_SHARE_DIVISOR < max(letters, 1):
+    for specific_lang, base_lang in (("ja", "zh"), ("uk", "ru"), ("sr", "ru")):
+        if counts[specific_lang] and counts[specific_lang] * _OWN_LETTERS_DIVISOR >= counts[base_lang]:
+            counts[specific_lang] += counts.pop(base_lang, 0)
+    if sum(counts.values()) * _SCRIPT_SHARE_DIVISOR < max(letter_count, 1):
         return None
     return max(sorted(counts), key=lambda lang: counts[lang])
 
 
-def _by_words(text: str, default: str) -> str | None:
+def _guess_by_words(text: str, default: str) -> str | None:
     """The language of a text in Latin script, by its frequent words and by the letters of all."""
-    found = set(text.translate(_ASCII_WORDS).split() if text.isascii() else _WORD.findall(text))
+    raw_words = set(text.translate(_NON_LETTERS_TO_SPACES).split() if text.isascii() else _WORD.findall(text))
     if not text.isupper():
         # Abbreviations are words of some other language: AI, TODO, US.
-        found -= {word for word in filter(str.isupper, found) if len(word) > 1}
-    words = set(map(str.lower, found))
-    if len(words) < _FEWEST_WORDS:
+        raw_words -= {word for word in filter(str.isupper, raw_words) if len(word) > 1}
+    words = set(map(str.lower, raw_words))
+    if len(words) < _MIN_WORDS:
         return None
-    total = sum(map(_said_by, words))
+    total = sum(map(_word_scores, words))
     if default in LATIN_LANGUAGES:
-        total += lane(default, _DEFAULT_VALUE)
-    values = _LANES.unpack(total.to_bytes(_LANES.size, "little"))
-    second, most = sorted(values)[-2:]
-    return LATIN_LANGUAGES[values.index(most)] if most - second >= _MIN_SCORE_MARGIN else None
+        total += lane(default, _DEFAULT_LANGUAGE_SCORE)
+    scores = _PACKED_SCORES.unpack(total.to_bytes(_PACKED_SCORES.size, "little"))
+    second_best, best = sorted(scores)[-2:]
+    return LATIN_LANGUAGES[scores.index(best)] if best - second_best >= _MIN_SCORE_MARGIN else None
 
 
 @word_cache(maxsize=16_384)
-def _said_by(word: str) -> int:
+def _word_scores(word: str) -> int:
     """What a word says for each language, in lanes."""
-    return _frequent_words().get(word, 0) + sum(map(table().get, triples(word), repeat(0)))
+    return _frequent_word_scores().get(word, 0) + sum(map(table().get, triples(word), repeat(0)))
 
 
 @lru_cache(maxsize=1)
-def _frequent_words() -> dict[str, int]:
+def _frequent_word_scores() -> dict[str, int]:
     """Words to what they say for each language, in lanes."""
-    found: dict[str, int] = {}
-    lists = {lang: " ".join(words) for lang, words in STOP_WORDS.items() if lang in LATIN_LANGUAGES}
-    for lang, words in (lists | _OTHER_WORDS).items():
+    scores: dict[str, int] = {}
+    stop_words = {lang: " ".join(words) for lang, words in STOP_WORDS.items() if lang in LATIN_LANGUAGES}
+    for lang, words in (stop_words | _OTHER_FREQUENT_WORDS).items():
         for word in words.split():
-            found[word] = found.get(word, 0) + lane(lang, _STOP_WORD_VALUE)
-    return found
+            scores[word] = scores.get(word, 0) + lane(lang, _FREQUENT_WORD_SCORE)
+    return scores

@@ -16,12 +16,12 @@ LANE_BITS = 16
 
 def triples(word: str) -> list[str]:
     """The letters of a word in small letters, three by three, its borders included."""
-    whole = f"_{word}_"
-    return [whole[at : at + 3] for at in range(len(whole) - 2)]
+    padded = f"_{word}_"
+    return [padded[start : start + 3] for start in range(len(padded) - 2)]
 
 
 LATIN_LANGUAGES = ("cs", "da", "de", "en", "es", "fi", "fr", "hu", "it", "nl", "pl", "pt", "ro", "sv", "tr")
-_TRIPLES = (
+_TRIGRAM_TABLE = (
     "_a_210320222112211 _aa000000000500000 _ab215430224224100 _ac002550504504710 _ad463540353345545 "
     "_af050210300501400 _ag000330105004000 _ai000004202001300 _aj000013410001000 _ak445003040040044 "
     "_al444555456535545 _am001020243002201 _an356543425434564 _ap343541515335530 _ar233443423224445 "
@@ -434,9 +434,9 @@ def lane(lang: str, value: int) -> int:
 def table() -> dict[str, int]:
     """Three letters to the figures of all languages in their lanes."""
     # In UTF-16 a digit takes a lane, and is its value above that of a zero.
-    zeros = _lanes("0" * len(LATIN_LANGUAGES))
-    return {entry[:3]: _lanes(entry[3:]) - zeros for entry in _TRIPLES.split()}
+    zeros = _pack_digits("0" * len(LATIN_LANGUAGES))
+    return {entry[:3]: _pack_digits(entry[3:]) - zeros for entry in _TRIGRAM_TABLE.split()}
 
 
-def _lanes(digits: str) -> int:
+def _pack_digits(digits: str) -> int:
     return int.from_bytes(digits.encode("utf-16-le"), "little")

@@ -24,16 +24,18 @@ class LineMatcher(SequenceMatcher[str]):
 
     a: Sequence[str]
     b2j: dict[str, list[int]]
-    _steps: list[int] | None = None
-    _left = MAX_STEPS
+    _cumulative_steps: list[int] | None = None
+    _steps_left = MAX_STEPS
 
     def find_longest_match(
         self, alo: int = 0, ahi: int | None = None, blo: int = 0, bhi: int | None = None
     ) -> Match:
-        if self._steps is None:
-            self._steps = [0, *accumulate(1 + len(self.b2j.get(line, ())) for line in self.a)]
-        self._left -= self._steps[len(self.a) if ahi is None else ahi] - self._steps[alo]
-        if self._left < 0:
+        if self._cumulative_steps is None:
+            self._cumulative_steps = [0, *accumulate(1 + len(self.b2j.get(line, ())) for line in self.a)]
+        self._steps_left -= (
+            self._cumulative_steps[len(self.a) if ahi is None else ahi] - self._cumulative_steps[alo]
+        )
+        if self._steps_left < 0:
             raise TooDifferent
         return super().find_longest_match(alo, ahi, blo, bhi)
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pkn_protocol.text.diff3 import Conflict
 from pkn_protocol.text.matching import LineMatcher
 
-_ENTRY = re.compile(r"[ \t>]*+(?:[-*+][ \t]|[0-9]{1,9}[.)][ \t]|\||[^|]++\|[ \t])")
+_ENTRY_START = re.compile(r"[ \t>]*+(?:[-*+][ \t]|[0-9]{1,9}[.)][ \t]|\||[^|]++\|[ \t])")
 """The beginning of a list's item or a table's row."""
 
 _Span = tuple[int, int]
@@ -20,26 +20,26 @@ def merge_neighbours(conflict: Conflict) -> list[str] | None:
     Raises:
         TooDifferent: comparing the sides would take too long.
     """
-    changes = dict(_changes(conflict.base, conflict.one))
-    for (begin, end), lines in _changes(conflict.base, conflict.other):
-        first = changes.setdefault((begin, end), lines)
-        if first != lines:
+    changes = dict(_line_changes(conflict.base, conflict.one))
+    for (begin, end), lines in _line_changes(conflict.base, conflict.other):
+        existing_lines = changes.setdefault((begin, end), lines)
+        if existing_lines != lines:
             if begin != end:
                 return None
-            changes[begin, end] = _both(first, lines)
+            changes[begin, end] = _join_insertions(existing_lines, lines)
     merged: list[str] = []
-    done = 0
-    last: list[str] = []
+    position = 0
+    previous_lines: list[str] = []
     for (begin, end), lines in sorted(changes.items()):
         # Both sides may have written one line, and one of them as a part of a larger change.
-        if begin < done or (begin == done and any(map(str.strip, set(last) & set(lines)))):
+        if begin < position or (begin == position and any(map(str.strip, set(previous_lines) & set(lines)))):
             return None
-        merged += conflict.base[done:begin] + lines
-        done, last = end, lines
-    return merged + conflict.base[done:]
+        merged += conflict.base[position:begin] + lines
+        position, previous_lines = end, lines
+    return merged + conflict.base[position:]
 
 
-def _changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, list[str]]]:
+def _line_changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, list[str]]]:
     for tag, begin, end, new_begin, new_end in LineMatcher(None, base, changed).get_opcodes():
         lines = changed[new_begin:new_end]
         if tag == "replace" and len(lines) == end - begin:
@@ -48,30 +48,32 @@ def _changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, list[
             yield (begin, end), lines
 
 
-def _both(one: list[str], other: list[str]) -> list[str]:
+def _join_insertions(left: list[str], right: list[str]) -> list[str]:
     """Join two insertions. An entry of a list or table that both have stands once."""
-    first, second = _entries(one), _entries(other)
-    if not first or not second:
-        a, b = ("\n".join(["", *lines, ""]) for lines in (one, other))
-        return one if b in a else other if a in b else one + other
-    known = {entry.strip("\n") for entry in first}
-    return "\n".join(first + [entry for entry in second if entry.strip("\n") not in known]).split("\n")
+    left_entries, right_entries = _split_entries(left), _split_entries(right)
+    if not left_entries or not right_entries:
+        left_text, right_text = ("\n".join(["", *lines, ""]) for lines in (left, right))
+        return left if right_text in left_text else right if left_text in right_text else left + right
+    known = {entry.strip("\n") for entry in left_entries}
+    return "\n".join(
+        left_entries + [entry for entry in right_entries if entry.strip("\n") not in known]
+    ).split("\n")
 
 
-def _entries(lines: list[str]) -> list[str] | None:
+def _split_entries(lines: list[str]) -> list[str] | None:
     """Group lines into entries, each with its indented and blank lines; None if there is other text."""
     entries: list[list[str]] = []
-    blank: list[str] = []
+    leading_blanks: list[str] = []
     depth = 0
     for line in lines:
         indent = len(line) - len(line.lstrip())
         if not line.strip():
-            (entries[-1] if entries else blank).append(line)
+            (entries[-1] if entries else leading_blanks).append(line)
         elif entries and indent > depth:
             entries[-1].append(line)
-        elif _ENTRY.match(line):
-            entries.append([*blank, line])
-            blank, depth = [], indent
+        elif _ENTRY_START.match(line):
+            entries.append([*leading_blanks, line])
+            leading_blanks, depth = [], indent
         else:
             return None
     return ["\n".join(entry) for entry in entries]

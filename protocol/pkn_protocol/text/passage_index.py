@@ -20,8 +20,8 @@ from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.whole import TextStems, whole_stems
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
 
-_MIN_PASSAGE_CHARS, _USUAL_MOST_CHARS = 140, 400
-_END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
+_MIN_PASSAGE_CHARS, _SOFT_MAX_PASSAGE_CHARS = 140, 400
+_PASSAGE_END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
 """The end of a sentence, a paragraph, a list item or a row."""
 _SPACE = re.compile(r"\s+")
 _REST_OF_MARKUP = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
@@ -31,11 +31,11 @@ _CONTEXT_BYTES = 8 * HASH_BYTES
 """A phrase in the written words may reach this far into a passage without markup."""
 
 
-class Starts(NamedTuple):
+class PassageStarts(NamedTuple):
     """The start of each passage, and the end of the last one.
 
-    `tokens` and `stems` count in the term vector, `words` and `written` in the word hashes. `headings` has 0
-    for a passage of text, and n for the nth heading with the same words.
+    `tokens` and `stems` count in the term vector, `words` and `source_words` in the word hashes. `headings`
+    has 0 for a passage of text, and n for the nth heading with the same words.
     """
 
     chars: NDArray[np.intp]
@@ -43,118 +43,160 @@ class Starts(NamedTuple):
     stems: NDArray[np.intp]
     words: NDArray[np.intp]
     headings: NDArray[np.intp]
-    written: NDArray[np.intp]
+    source_words: NDArray[np.intp]
 
 
 class PassageIndex(NamedTuple):
-    """Packed `Starts`, and the `word_hashes` of the passages as seen, as written, and of the title."""
+    """Packed `PassageStarts`, and the `word_hashes` of the passages as seen, as written, and of the title."""
 
     starts: bytes
     words: bytes
 
-    def unpack(self) -> Starts:
+    def unpack(self) -> PassageStarts:
         numbers = np.frombuffer(self.starts, f"<u{self.starts[0]}", offset=1).astype(np.intp)
-        return Starts(*numbers.reshape(len(Starts._fields), -1))
+        return PassageStarts(*numbers.reshape(len(PassageStarts._fields), -1))
 
-    def find(self, hashes: bytes, starts: Starts) -> Iterator[tuple[int, int]]:
+    def find(self, hashes: bytes, starts: PassageStarts) -> Iterator[tuple[int, int]]:
         """Yield the first and the last passage of each place that has some word hashes in a row."""
-        for words in (starts.words, starts.written):
-            at, end = HASH_BYTES * words.item(0), HASH_BYTES * words.item(-1)
-            while (at := self.words.find(hashes, at, end)) >= 0:
-                if at % HASH_BYTES == 0:
-                    edges = at // HASH_BYTES, (at + len(hashes)) // HASH_BYTES - 1
-                    first, after = words.searchsorted(edges, "right").tolist()
+        for word_starts in (starts.words, starts.source_words):
+            position, end = HASH_BYTES * word_starts.item(0), HASH_BYTES * word_starts.item(-1)
+            while (position := self.words.find(hashes, position, end)) >= 0:
+                if position % HASH_BYTES == 0:
+                    edges = position // HASH_BYTES, (position + len(hashes)) // HASH_BYTES - 1
+                    first, after = word_starts.searchsorted(edges, "right").tolist()
                     yield first - 1, after - 1
-                    at = max(at, HASH_BYTES * words.item(after) - len(hashes))
-                at += 1
+                    position = max(position, HASH_BYTES * word_starts.item(after) - len(hashes))
+                position += 1
 
 
-class Divided(NamedTuple):
-    """A text's passages, and the stems of each heading. `stems` include those of the `joined` tokens, which
+class DividedText(NamedTuple):
+    """A text's passages, and the stems of each heading.
+
+    `stems` include those of the `rendered_tokens` tokens, which
     only readers see, such as CO2 of `CO<sub>2</sub>`."""
 
     passages: PassageIndex
     headings: list[set[int]]
     stems: TextStems
-    joined: list[str]
+    rendered_tokens: list[str]
 
 
 def index_passages(
-    text: str, stems: TextStems, lang: str, *, title: str, excerpt: str, seen: Callable[[str], str] | None
-) -> Divided:
-    """Divide a text. `stems` are those of the title and the text. `seen` strips a passage of Markdown."""
-    begin = len(text) - len(without_heading(text, title))
-    token = len(title.split()) + len(text[:begin].split())
-    stem, word = sum(stems.sizes[:token]), 0
-    rows, hashes, written, headings, joined = [], [], [], [], []
-    whole, sizes = stems.whole[:stem], stems.sizes.copy()
-    twins = Counter([title.lower()] if begin else [])
-    for start, end, heading in _divide(text, begin, is_markdown=seen is not None):
+    text: str,
+    stems: TextStems,
+    lang: str,
+    *,
+    title: str,
+    excerpt: str,
+    strip_markup: Callable[[str], str] | None,
+) -> DividedText:
+    """Divide a text. `stems` are those of the title and the text.
+
+    `strip_markup` strips a passage of Markdown.
+    """
+    begin = len(text) - len(without_title_heading(text, title))
+    token_offset = len(title.split()) + len(text[:begin].split())
+    stem_offset, word_offset = sum(stems.sizes[:token_offset]), 0
+    rows, rendered_hashes, source_hashes, headings, rendered_tokens = [], [], [], [], []
+    all_stems, sizes = stems.whole[:stem_offset], stems.sizes.copy()
+    heading_counts = Counter([title.lower()] if begin else [])
+    for start, end, heading in _split_passages(text, begin, is_markdown=strip_markup is not None):
         passage = text[start:end]
-        tokens = len(passage.split())
-        size = sum(sizes[token : token + tokens])
-        own = stems.whole[stem : stem + size]
-        plain = seen(passage) if seen else passage
-        written.append(word_hashes(passage))
-        hashes.append(written[-1] if plain is passage else word_hashes(plain))
-        if plain is not passage and (new := _new_tokens(plain, passage)):
-            more = sorted(set(whole_stems(new, lang)).difference(own))
-            joined.append(new)
-            own += more
-            sizes[token + tokens - 1] += len(more)
+        token_count = len(passage.split())
+        stem_count = sum(sizes[token_offset : token_offset + token_count])
+        passage_stems = stems.whole[stem_offset : stem_offset + stem_count]
+        plain = strip_markup(passage) if strip_markup else passage
+        source_hashes.append(word_hashes(passage))
+        rendered_hashes.append(source_hashes[-1] if plain is passage else word_hashes(plain))
+        if plain is not passage and (new_tokens := _rendered_only_tokens(plain, passage)):
+            extra_stems = sorted(set(whole_stems(new_tokens, lang)).difference(passage_stems))
+            rendered_tokens.append(new_tokens)
+            passage_stems += extra_stems
+            sizes[token_offset + token_count - 1] += len(extra_stems)
         if heading:
-            twins[heading.lower()] += 1
+            heading_counts[heading.lower()] += 1
             if heading != title:
-                headings.append(set(own if plain is passage else whole_stems(plain, lang)))
-        rows.append((start, token, len(whole), word, twins[heading.lower()] if heading else 0))
-        whole += own
-        token, stem, word = token + tokens, stem + size, word + len(hashes[-1]) // HASH_BYTES
-    rows.append((len(text), token, len(whole), word, 0))
-    written = _differing(written, hashes)
-    places = list(accumulate([len(one) // HASH_BYTES for one in written], initial=word))
-    width = 2 if max(*rows[-1], places[-1]) < 1 << 16 else 4
-    starts = bytes([width]) + np.array([*zip(*rows, strict=True), places], f"<u{width}").tobytes()
-    index = PassageIndex(starts, b"".join([*hashes, *written, word_hashes(f"{title} {excerpt}")]))
-    return Divided(index, headings, TextStems(stems.analysed, whole + stems.whole[stem:], sizes), joined)
+                headings.append(set(passage_stems if plain is passage else whole_stems(plain, lang)))
+        rows.append(
+            (
+                start,
+                token_offset,
+                len(all_stems),
+                word_offset,
+                heading_counts[heading.lower()] if heading else 0,
+            )
+        )
+        all_stems += passage_stems
+        token_offset, stem_offset, word_offset = (
+            token_offset + token_count,
+            stem_offset + stem_count,
+            word_offset + len(rendered_hashes[-1]) // HASH_BYTES,
+        )
+    rows.append((len(text), token_offset, len(all_stems), word_offset, 0))
+    source_hashes = _keep_differing_hashes(source_hashes, rendered_hashes)
+    source_starts = list(
+        accumulate(
+            [len(passage_hashes) // HASH_BYTES for passage_hashes in source_hashes], initial=word_offset
+        )
+    )
+    width = 2 if max(*rows[-1], source_starts[-1]) < 1 << 16 else 4
+    starts = bytes([width]) + np.array([*zip(*rows, strict=True), source_starts], f"<u{width}").tobytes()
+    index = PassageIndex(
+        starts, b"".join([*rendered_hashes, *source_hashes, word_hashes(f"{title} {excerpt}")])
+    )
+    return DividedText(
+        index,
+        headings,
+        TextStems(stems.analysed, all_stems + stems.whole[stem_offset:], sizes),
+        rendered_tokens,
+    )
 
 
-def _new_tokens(plain: str, source: str) -> str:
+def _rendered_only_tokens(plain: str, source: str) -> str:
     if not plain.isascii():
         # A Chinese paragraph is one token, and reading it again is costly.
         plain, source = _CLAUSE_END.sub(" ", plain), _CLAUSE_END.sub(" ", source)
-    if new := set(plain.split()).difference(source.split()):
+    if new_tokens := set(plain.split()).difference(source.split()):
         # Most have only lost the marks around them.
-        bare = source.replace("`", " ").replace("*", " ").replace("[", " ").replace("]", " ").split()
-        new = {token.lstrip("(").rstrip("),.:;") for token in new.difference(bare)}.difference(bare)
-    return " ".join(new)
+        bare_tokens = source.replace("`", " ").replace("*", " ").replace("[", " ").replace("]", " ").split()
+        new_tokens = {
+            token.lstrip("(").rstrip("),.:;") for token in new_tokens.difference(bare_tokens)
+        }.difference(bare_tokens)
+    return " ".join(new_tokens)
 
 
-def _differing(written: list[bytes], seen: list[bytes]) -> list[bytes]:
+def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[bytes]) -> list[bytes]:
     """Keep the hashes of the passages that readers see otherwise, and the edges of their neighbours."""
-    differs = [*map(bytes.__ne__, written, seen), False]
+    differs = [*map(bytes.__ne__, source_hashes, rendered_hashes), False]
     return [
-        one
-        if differs[at] or (differs[at - 1] and differs[at + 1])
-        else one[:_CONTEXT_BYTES] * differs[at - 1] + one[-_CONTEXT_BYTES:] * differs[at + 1]
-        for at, one in enumerate(written)
+        passage_hashes
+        if differs[index] or (differs[index - 1] and differs[index + 1])
+        else passage_hashes[:_CONTEXT_BYTES] * differs[index - 1]
+        + passage_hashes[-_CONTEXT_BYTES:] * differs[index + 1]
+        for index, passage_hashes in enumerate(source_hashes)
     ]
 
 
-def without_heading(text: str, title: str) -> str:
+def without_title_heading(text: str, title: str) -> str:
     """Remove a first line that only repeats the title, since the title is shown above the passage."""
     first, _, rest = text.partition("\n")
     return rest.lstrip("\n") if first.strip("# ").strip() == title and rest.strip() else text
 
 
-def _divide(text: str, at: int, *, is_markdown: bool) -> Iterator[tuple[int, int, str]]:
-    """Yield the start and the end of each passage from `at` on, with its words if it is a heading."""
-    pages = ((one.end(), one.end(), "") for one in re.finditer(f"{PAGE_BREAK}+", text))
-    for start, end, heading in (*(find_headings(text) if is_markdown else pages), (len(text), len(text), "")):
-        while at < start:
-            least, most = at + _MIN_PASSAGE_CHARS, min(start, at + _USUAL_MOST_CHARS)
-            cut = _END.search(text, least, most) or _SPACE.search(text, most, start)
+def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[tuple[int, int, str]]:
+    """Yield the start and the end of each passage from `position` on, with its words if it is a heading."""
+    page_breaks = (
+        (page_break.end(), page_break.end(), "") for page_break in re.finditer(f"{PAGE_BREAK}+", text)
+    )
+    for start, end, heading in (
+        *(find_headings(text) if is_markdown else page_breaks),
+        (len(text), len(text), ""),
+    ):
+        while position < start:
+            min_end, max_end = position + _MIN_PASSAGE_CHARS, min(start, position + _SOFT_MAX_PASSAGE_CHARS)
+            cut = _PASSAGE_END.search(text, min_end, max_end) or _SPACE.search(text, max_end, start)
             if cut and is_markdown:
                 cut = _REST_OF_MARKUP.match(text, cut.end(), start) or cut
-            yield at, (at := cut.end() if cut else start), ""
-        if at == start < end:
-            yield start, (at := end), heading
+            yield position, (position := cut.end() if cut else start), ""
+        if position == start < end:
+            yield start, (position := end), heading

@@ -8,7 +8,7 @@ from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.text.matching import lines_of
 from pkn_protocol.values import value_class
 
-_HUNK = re.compile(r"@@ -([0-9]{1,9})(,[0-9]{1,9})? \+[0-9]{1,9}(?:,[0-9]{1,9})? @@")
+_HUNK_HEADER = re.compile(r"@@ -([0-9]{1,9})(,[0-9]{1,9})? \+[0-9]{1,9}(?:,[0-9]{1,9})? @@")
 
 
 @value_class
@@ -34,8 +34,8 @@ def hunks_of(diff: str) -> list[Hunk] | None:
     hunks: list[Hunk] = []
     *lines, rest = diff.split("\n")
     for line in lines:
-        if found := _HUNK.fullmatch(line):
-            hunks.append(Hunk(int(found[1]) - (found[2] != ",0"), [], []))
+        if header := _HUNK_HEADER.fullmatch(line):
+            hunks.append(Hunk(int(header[1]) - (header[2] != ",0"), [], []))
         elif not hunks or not line.startswith((" ", "-", "+")):
             return None
         else:
@@ -51,23 +51,23 @@ def patched(text: str, diff: str) -> str | None:
     if (hunks := hunks_of(diff)) is None:
         return None
     lines = lines_of(text)
-    end = [lines.pop()] if text.endswith("\n") else []
-    whole = _framed(lines)
+    final_newline = [lines.pop()] if text.endswith("\n") else []
+    joined_text = _join_with_outer_newlines(lines)
     result: list[str] = []
-    done = 0
+    position = 0
     for hunk in hunks:
-        at = hunk.at
-        if lines[at : at + len(hunk.old)] != hunk.old:
-            place = whole.find(wanted := _framed(hunk.old))
-            if place < 0 or whole.find(wanted, place + 1) >= 0:
+        start = hunk.at
+        if lines[start : start + len(hunk.old)] != hunk.old:
+            offset = joined_text.find(pattern := _join_with_outer_newlines(hunk.old))
+            if offset < 0 or joined_text.find(pattern, offset + 1) >= 0:
                 return None
-            at = whole.count("\n", 0, place)
-        if at < done:
+            start = joined_text.count("\n", 0, offset)
+        if start < position:
             return None
-        result += lines[done:at] + hunk.new
-        done = at + len(hunk.old)
-    return "\n".join(result + lines[done:] + end)
+        result += lines[position:start] + hunk.new
+        position = start + len(hunk.old)
+    return "\n".join(result + lines[position:] + final_newline)
 
 
-def _framed(lines: list[str]) -> str:
+def _join_with_outer_newlines(lines: list[str]) -> str:
     return "\n".join(["", *lines, ""])

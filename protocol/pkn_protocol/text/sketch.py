@@ -63,7 +63,7 @@ def sketch_of(stems: Sequence[int]) -> Sketch:
     Of more than 1,024 distinct stems it keeps the first 32 and of the others the most frequent ones, ties by
     first occurrence: this needs no knowledge of other texts, so that every reader can check it.
     """
-    return sketch_of_counts(sorted(_most_telling(Counter(stems))), len(stems))
+    return sketch_of_counts(sorted(_select_stems(Counter(stems))), len(stems))
 
 
 def sketch_of_counts(counts: Iterable[tuple[int, int]], length: int) -> Sketch:
@@ -76,23 +76,23 @@ def encode_sketch(sketch: Sketch) -> bytes:
     """The bytes of a sketch whose stems are in ascending order, as here all functions give them."""
     rice = rice_bits(len(sketch.classes))
     width = rice + CLASS_BITS
-    low = (1 << rice) - 1
-    bits = count = 0
+    remainder_mask = (1 << rice) - 1
+    bits = bit_count = 0
     previous = -1
-    for stem, kind in sketch.classes.items():
+    for stem, frequency_class in sketch.classes.items():
         gap = stem - previous - 1
         previous = stem
-        ones = gap >> rice
+        quotient = gap >> rice
         # The ones, a zero, the rest of the gap, the class.
-        entry = ((1 << ones) - 1) << width + 1 | (gap & low) << CLASS_BITS | kind
-        bits = bits << ones + 1 + width | entry
-        count += ones + 1 + width
-    size = -(-count // 8)
-    head = bytes((sketch.analyser, length_code(sketch.length))) + len(sketch.classes).to_bytes(2, "big")
-    return head + (bits << size * 8 - count).to_bytes(size, "big")
+        entry = ((1 << quotient) - 1) << width + 1 | (gap & remainder_mask) << CLASS_BITS | frequency_class
+        bits = bits << quotient + 1 + width | entry
+        bit_count += quotient + 1 + width
+    size = -(-bit_count // 8)
+    header = bytes((sketch.analyser, length_code(sketch.length))) + len(sketch.classes).to_bytes(2, "big")
+    return header + (bits << size * 8 - bit_count).to_bytes(size, "big")
 
 
-def _most_telling(counts: Counter[int]) -> list[tuple[int, int]]:
+def _select_stems(counts: Counter[int]) -> list[tuple[int, int]]:
     # A counter keeps the order of first occurrence, and so do sorting and slicing.
     entries = list(counts.items())
     if len(entries) <= MAX_STEMS:
@@ -135,8 +135,8 @@ def sketch_with(blob: bytes, classes: Mapping[int, int]) -> Sketch:
     Raises:
         BadSketch: a length below what the classes imply.
     """
-    least = sum(map(MIN_COUNT.__getitem__, classes.values()))
-    if longest_of_code(blob[1]) < least:
+    min_length = sum(map(MIN_COUNT.__getitem__, classes.values()))
+    if longest_of_code(blob[1]) < min_length:
         raise BadSketch("shorter than its stems imply")
     if not classes and blob[1] != 0:
         raise BadSketch("a length without stems")
@@ -147,21 +147,21 @@ def _decode_stems(packed: bytes, count: int) -> dict[int, int]:
     rice = rice_bits(count)
     bits = bin(int.from_bytes(b"\x01" + packed, "big"))[3:]
     width = rice + CLASS_BITS
-    place = 0
+    position = 0
     stem = -1
     classes: dict[int, int] = {}
     for _ in range(count):
-        stop = bits.find("0", place)
-        end = stop + 1 + width
-        if stop < 0 or end > len(bits):
+        zero_position = bits.find("0", position)
+        end = zero_position + 1 + width
+        if zero_position < 0 or end > len(bits):
             raise BadSketch("cut off")
-        value = int(bits[stop + 1 : end], 2)
-        stem += 1 + ((stop - place) << rice | value >> CLASS_BITS)
+        value = int(bits[zero_position + 1 : end], 2)
+        stem += 1 + ((zero_position - position) << rice | value >> CLASS_BITS)
         classes[stem] = value & CLASS_MASK
-        place = end
+        position = end
     if stem >= 1 << STEM_BITS:
         raise BadSketch("a stem beyond 24 bits")
-    if len(bits) - place >= 8 or "1" in bits[place:]:
+    if len(bits) - position >= 8 or "1" in bits[position:]:
         raise BadSketch("more bytes than its stems need")
     return classes
 
@@ -179,17 +179,17 @@ def agrees_with_text(blob: bytes, title: str, content: str, lang: str, url: str 
 
 def length_code(length: int) -> int:
     """The one-byte code of a length in stems: the largest whose value is not above it."""
-    return bisect_right(_LENGTHS, length) - 1
+    return bisect_right(_LENGTH_BY_CODE, length) - 1
 
 
 def length_of_code(code: int) -> int:
     """The least length that has this code, in stems."""
-    return _LENGTHS[code]
+    return _LENGTH_BY_CODE[code]
 
 
 def longest_of_code(code: int) -> int:
     """The greatest length that has this code; for the last code no text is longer."""
-    return _LENGTHS[code + 1] - 1 if code + 1 < LENGTH_CODES else sys.maxsize
+    return _LENGTH_BY_CODE[code + 1] - 1 if code + 1 < LENGTH_CODES else sys.maxsize
 
 
 def _length_values() -> tuple[int, ...]:
@@ -201,7 +201,7 @@ def _length_values() -> tuple[int, ...]:
     return tuple(values)
 
 
-_LENGTHS = _length_values()
+_LENGTH_BY_CODE = _length_values()
 
 
 def rice_bits(count: int) -> int:

@@ -23,7 +23,7 @@ FEWEST_TOGETHER = 8
 """With fewer texts an operation on arrays costs more than making them one by one."""
 MAX_BATCH_STEMS = 256 * 1024
 """Stems that are sorted at once, repetitions included: some 20 MB of arrays."""
-_CLASSES = np.array(CLASS_OF_COUNT, dtype=np.int64)
+_CLASS_OF_COUNT = np.array(CLASS_OF_COUNT, dtype=np.int64)
 _WINDOW_BYTES = 8
 _MAX_ENTRY_BITS = 57
 """An entry of this length lies within one window wherever in a byte it begins."""
@@ -31,69 +31,80 @@ _MAX_ENTRY_BITS = 57
 
 def make_sketches(texts: Sequence[Sequence[int]]) -> list[bytes]:
     """The encoded sketches of texts whose stems are given: see `make_sketch`."""
-    made: list[bytes] = []
-    part: list[Sequence[int]] = []
+    sketches: list[bytes] = []
+    batch: list[Sequence[int]] = []
     size = 0
     for stems in texts:
-        if part and size + len(stems) > MAX_BATCH_STEMS:
-            made += _together(part)
-            part, size = [], 0
-        part.append(stems)
+        if batch and size + len(stems) > MAX_BATCH_STEMS:
+            sketches += _make_batch(batch)
+            batch, size = [], 0
+        batch.append(stems)
         size += len(stems)
-    return made + _together(part)
+    return sketches + _make_batch(batch)
 
 
-def _together(texts: Sequence[Sequence[int]]) -> list[bytes]:
+def _make_batch(texts: Sequence[Sequence[int]]) -> list[bytes]:
     if len(texts) < FEWEST_TOGETHER:
         return [make_sketch(stems) for stems in texts]
     lengths = np.array([len(stems) for stems in texts], dtype=np.int64)
-    flat = np.fromiter(chain.from_iterable(texts), dtype=np.int64, count=int(lengths.sum()))
-    flat |= np.repeat(np.arange(len(texts), dtype=np.int64) << STEM_BITS, lengths)
-    found, counts = np.unique(flat, return_counts=True)
-    text, stems = found >> STEM_BITS, found & ((1 << STEM_BITS) - 1)
-    sizes = np.bincount(text, minlength=len(texts))
-    kinds = _CLASSES[np.minimum(counts, len(_CLASSES) - 1)]
-    packed = _encoded(text, stems, kinds, sizes)
+    keys = np.fromiter(chain.from_iterable(texts), dtype=np.int64, count=int(lengths.sum()))
+    keys |= np.repeat(np.arange(len(texts), dtype=np.int64) << STEM_BITS, lengths)
+    unique_keys, counts = np.unique(keys, return_counts=True)
+    text_indexes, stems = unique_keys >> STEM_BITS, unique_keys & ((1 << STEM_BITS) - 1)
+    sizes = np.bincount(text_indexes, minlength=len(texts))
+    classes = _CLASS_OF_COUNT[np.minimum(counts, len(_CLASS_OF_COUNT) - 1)]
+    packed = _encode_entries(text_indexes, stems, classes, sizes)
     return [
-        make_sketch(one)
+        make_sketch(text_stems)
         if bits is None
-        else bytes((ANALYSER, length_code(len(one)))) + size.to_bytes(2, "big") + bits
-        for one, size, bits in zip(texts, sizes.tolist(), packed, strict=True)
+        else bytes((ANALYSER, length_code(len(text_stems)))) + size.to_bytes(2, "big") + bits
+        for text_stems, size, bits in zip(texts, sizes.tolist(), packed, strict=True)
     ]
 
 
-def _encoded(
-    text: NDArray[np.int64], stems: NDArray[np.int64], kinds: NDArray[np.int64], sizes: NDArray[np.intp]
+def _encode_entries(
+    text_indexes: NDArray[np.int64],
+    stems: NDArray[np.int64],
+    classes: NDArray[np.int64],
+    sizes: NDArray[np.intp],
 ) -> list[bytes | None]:
     """The entries of each text's sketch. None where some are left out, or one is too long for a window."""
     if not len(stems):
         return [b""] * len(sizes)
-    rice = np.array([rice_bits(count) for count in sizes.tolist()], dtype=np.int64)[text]
+    rice = np.array([rice_bits(count) for count in sizes.tolist()], dtype=np.int64)[text_indexes]
     gaps = np.empty_like(stems)
     gaps[0] = stems[0]
-    gaps[1:] = np.where(text[1:] == text[:-1], np.diff(stems) - 1, stems[1:])
-    ones, width = gaps >> rice, rice + CLASS_BITS
-    bits = ones + 1 + width
-    alone = (sizes > MAX_STEMS) | (np.bincount(text, bits > _MAX_ENTRY_BITS, minlength=len(sizes)) > 0)
-    fits = ~alone[text]
-    ones, bits = np.where(fits, ones, 0), np.where(fits, bits, 0)
+    gaps[1:] = np.where(text_indexes[1:] == text_indexes[:-1], np.diff(stems) - 1, stems[1:])
+    quotients, width = gaps >> rice, rice + CLASS_BITS
+    bits = quotients + 1 + width
+    needs_fallback = (sizes > MAX_STEMS) | (
+        np.bincount(text_indexes, bits > _MAX_ENTRY_BITS, minlength=len(sizes)) > 0
+    )
+    fits = ~needs_fallback[text_indexes]
+    quotients, bits = np.where(fits, quotients, 0), np.where(fits, bits, 0)
     # The ones, a zero, the rest of the gap, the class.
-    entry = ((1 << ones) - 1) << width + 1 | (gaps & (1 << rice) - 1) << CLASS_BITS | kinds
+    entry = ((1 << quotients) - 1) << width + 1 | (gaps & (1 << rice) - 1) << CLASS_BITS | classes
     # Where each text begins, in bytes, and each entry, in bits.
-    size_bytes = -(-np.bincount(text, bits, minlength=len(sizes)).astype(np.int64) // 8)
+    size_bytes = -(-np.bincount(text_indexes, bits, minlength=len(sizes)).astype(np.int64) // 8)
     ends = np.cumsum(size_bytes)
-    before = np.cumsum(bits) - bits
-    first = np.cumsum(sizes) - sizes
-    start = before - before[np.minimum(first, len(before) - 1)][text] + 8 * (ends - size_bytes)[text]
+    bits_before = np.cumsum(bits) - bits
+    first_entries = np.cumsum(sizes) - sizes
+    start = (
+        bits_before
+        - bits_before[np.minimum(first_entries, len(bits_before) - 1)][text_indexes]
+        + 8 * (ends - size_bytes)[text_indexes]
+    )
     windows = entry.astype(np.uint64) << (8 * _WINDOW_BYTES - bits - (start & 7)).astype(np.uint64)
-    places = (start >> 3)[:, None] + np.arange(_WINDOW_BYTES)
+    byte_offsets = (start >> 3)[:, None] + np.arange(_WINDOW_BYTES)
     parts = windows.astype(">u8").view(np.uint8).reshape(-1, _WINDOW_BYTES)
     # No two entries share a bit, so that adding them is joining them.
-    data = np.bincount(places[fits].ravel(), parts[fits].ravel(), minlength=int(ends[-1]))
+    data = np.bincount(byte_offsets[fits].ravel(), parts[fits].ravel(), minlength=int(ends[-1]))
     packed = data.astype(np.uint8).tobytes()
     return [
-        None if is_alone else packed[end - size : end]
-        for is_alone, size, end in zip(alone.tolist(), size_bytes.tolist(), ends.tolist(), strict=True)
+        None if is_fallback else packed[end - size : end]
+        for is_fallback, size, end in zip(
+            needs_fallback.tolist(), size_bytes.tolist(), ends.tolist(), strict=True
+        )
     ]
 
 

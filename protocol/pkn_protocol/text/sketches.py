@@ -33,13 +33,13 @@ from pkn_protocol.values import value_class
 
 MAX_BATCH_SKETCHES = 64
 """Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
-_TOO_MANY_ONES = 2 * MAX_STEMS
+_QUOTIENT_LIMIT = 2 * MAX_STEMS
 """So many in one entry make its stem too large."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
 _MIN_COUNT = np.array(MIN_COUNT, np.int64)
 
-_Numbers: TypeAlias = NDArray[np.int64]
+_IntArray: TypeAlias = NDArray[np.int64]
 
 
 @value_class
@@ -80,19 +80,19 @@ def decode_sketches(blobs: Sequence[bytes]) -> Sketches:
     lengths: list[int | BadSketch] = [0] * len(blobs)
     parts = []
     for begin in range(0, len(blobs), MAX_BATCH_SKETCHES):
-        part = blobs[begin : begin + MAX_BATCH_SKETCHES]
-        entries, valid = _decode_together(part)
+        batch = blobs[begin : begin + MAX_BATCH_SKETCHES]
+        entries, valid = _decode_batch(batch)
         parts.append(Entries(entries.owners + begin, entries.stems, entries.classes))
-        for at, (blob, is_valid) in enumerate(zip(part, valid, strict=True), begin):
+        for index, (blob, is_valid) in enumerate(zip(batch, valid, strict=True), begin):
             try:
                 # The plain decoder says what is wrong.
-                lengths[at] = length_of_code(blob[1]) if is_valid else decode_sketch(blob).length
+                lengths[index] = length_of_code(blob[1]) if is_valid else decode_sketch(blob).length
             except BadSketch as error:
-                lengths[at] = error
-    return Sketches(_joined(parts), lengths)
+                lengths[index] = error
+    return Sketches(_concatenate_entries(parts), lengths)
 
 
-def _joined(parts: Sequence[Entries]) -> Entries:
+def _concatenate_entries(parts: Sequence[Entries]) -> Entries:
     if len(parts) == 1:
         return parts[0]
     return Entries(
@@ -102,7 +102,7 @@ def _joined(parts: Sequence[Entries]) -> Entries:
     )
 
 
-def _count(blob: bytes) -> int:
+def _entry_count(blob: bytes) -> int:
     """Count the entries of a sketch; none where the header is wrong, or they cannot fit."""
     try:
         count = stem_count(blob)
@@ -111,7 +111,7 @@ def _count(blob: bytes) -> int:
     return count if count <= len(blob) else 0
 
 
-def _bounds(data: bytes, sizes: _Numbers, widths: _Numbers, steps: int) -> _Numbers:
+def _find_entry_bounds(data: bytes, sizes: _IntArray, widths: _IntArray, steps: int) -> _IntArray:
     """Find the bits at which the entries of sketches begin, a row a sketch, and where the last one ends.
 
     An entry is ones, a zero, and its sketch's width in bits. `data` has sketches of `sizes` bits, then zeros.
@@ -119,62 +119,66 @@ def _bounds(data: bytes, sizes: _Numbers, widths: _Numbers, steps: int) -> _Numb
     # For each bit, how long an entry is that begins there. First its ones, counted in doubling spans.
     lengths = np.unpackbits(np.frombuffer(data, np.uint8)).astype(np.uint16)
     span = 1
-    while span < _TOO_MANY_ONES and (goes_on := lengths[:-span] == span).any():
-        lengths[:-span] += lengths[span:] * goes_on
+    while span < _QUOTIENT_LIMIT and (is_longer := lengths[:-span] == span).any():
+        lengths[:-span] += lengths[span:] * is_longer
         span *= 2
     lengths[:-_WINDOW_BITS] += (1 + widths).astype(np.uint16).repeat(sizes)
     # Entries that the last sketch lacks end beyond it, and go no further.
     lengths[-_WINDOW_BITS] = 1
     # A step is one look-up then. Adding in each step takes twice as long.
-    following = np.arange(len(lengths), dtype=np.int64)
-    following += lengths
+    next_starts = np.arange(len(lengths), dtype=np.int64)
+    next_starts += lengths
     bounds = [sizes.cumsum() - sizes + 8 * HEADER_BYTES]
     for _ in range(steps):
-        bounds.append(following[bounds[-1]])
+        bounds.append(next_starts[bounds[-1]])
     return np.concatenate(bounds).reshape(steps + 1, -1).T
 
 
-def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
+def _decode_batch(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
     """Decode the sketches that are valid and not empty, and tell which these are."""
     data = b"".join((*blobs, bytes(_WINDOW_BYTES)))
-    announced = [_count(blob) for blob in blobs]
+    header_counts = [_entry_count(blob) for blob in blobs]
     sizes = np.array([8 * len(blob) for blob in blobs], np.int64)
-    widths = np.array([rice_bits(count) + CLASS_BITS for count in announced], np.int64)
-    bounds = _bounds(data, sizes, widths, max(announced))
+    widths = np.array([rice_bits(count) + CLASS_BITS for count in header_counts], np.int64)
+    bounds = _find_entry_bounds(data, sizes, widths, max(header_counts))
     # The entries fill a sketch, but for zeros up to the end of its last byte.
-    spare = (sizes.cumsum() - bounds[np.arange(len(blobs)), announced]).tolist()
-    filled = [
+    padding_bits = (sizes.cumsum() - bounds[np.arange(len(blobs)), header_counts]).tolist()
+    checked_counts = [
         count if count and 0 <= bits < 8 and not blob[-1] & ((1 << bits) - 1) else 0
-        for blob, count, bits in zip(blobs, announced, spare, strict=True)
+        for blob, count, bits in zip(blobs, header_counts, padding_bits, strict=True)
     ]
-    counts = np.array(filled, np.intp)
+    counts = np.array(checked_counts, np.intp)
     owners = np.repeat(np.arange(len(blobs)), counts)
-    firsts = (counts.cumsum() - counts)[owners]
+    first_entries = (counts.cumsum() - counts)[owners]
 
     def running_sums(values: NDArray[np.int64]) -> NDArray[np.int64]:
         """Add up within each sketch."""
         sums = values.cumsum()
-        found: NDArray[np.int64] = sums - (sums - values)[firsts]
-        return found
+        sums_per_sketch: NDArray[np.int64] = sums - (sums - values)[first_entries]
+        return sums_per_sketch
 
-    is_entry = np.arange(max(announced)) < counts[:, None]
+    is_entry = np.arange(max(header_counts)) < counts[:, None]
     width = widths[owners]
     rice = width - CLASS_BITS
-    places = bounds[:, 1:][is_entry] - width
-    ones = places - 1 - bounds[:, :-1][is_entry]
+    bit_offsets = bounds[:, 1:][is_entry] - width
+    quotients = bit_offsets - 1 - bounds[:, :-1][is_entry]
     # For each byte the number that it makes with the seven bytes after it.
     windows = np.ndarray(len(data) - _WINDOW_BYTES + 1, ">i8", data, strides=1)
-    values = windows[places >> 3] >> (_WINDOW_BITS - width - (places & 7)) & ((1 << width) - 1)
-    stems = running_sums(1 + (ones << rice | values >> CLASS_BITS)) - 1
+    values = windows[bit_offsets >> 3] >> (_WINDOW_BITS - width - (bit_offsets & 7)) & ((1 << width) - 1)
+    stems = running_sums(1 + (quotients << rice | values >> CLASS_BITS)) - 1
     classes = values & CLASS_MASK
 
     # The rule of `sketch_with` for the length.
-    longest = [longest_of_code(blob[1]) if one else -1 for blob, one in zip(blobs, filled, strict=True)]
-    valid = np.bincount(owners, _MIN_COUNT[classes], len(blobs)) <= longest
+    max_lengths = [
+        longest_of_code(blob[1]) if count else -1 for blob, count in zip(blobs, checked_counts, strict=True)
+    ]
+    valid = np.bincount(owners, _MIN_COUNT[classes], len(blobs)) <= max_lengths
     valid[owners[stems >= 1 << STEM_BITS]] = False
-    kept = valid[owners]
+    is_in_valid_sketch = valid[owners]
     return Entries(
-        owners[kept], stems[kept].astype(np.uint32), classes[kept].astype(np.uint8)
+        owners[is_in_valid_sketch],
+        stems[is_in_valid_sketch].astype(np.uint32),
+        classes[is_in_valid_sketch].astype(np.uint8),
     ), valid.tolist()
 
 

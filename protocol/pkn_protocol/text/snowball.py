@@ -14,6 +14,8 @@ except ModuleNotFoundError:
 
 def stemmer(algorithm: str) -> Callable[[str], str]:
     """Make a function from a word to its stem. It keeps no cache, and threads must not share it."""
-    made = snowballstemmer.stemmer(algorithm) if Stemmer is None else Stemmer.Stemmer(algorithm, 0)
-    stemmed: Callable[[str], str] = made.stemWord
-    return stemmed
+    snowball_stemmer = (
+        snowballstemmer.stemmer(algorithm) if Stemmer is None else Stemmer.Stemmer(algorithm, 0)
+    )
+    stem_word: Callable[[str], str] = snowball_stemmer.stemWord
+    return stem_word

@@ -59,15 +59,15 @@ _RUSSIAN = """
 """
 
 
-def _words(text: str) -> frozenset[str]:
+def _word_set(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
 STOP_WORDS: dict[str, frozenset[str]] = {
-    "de": _words(_GERMAN),
-    "en": _words(_ENGLISH),
-    "es": _words(_SPANISH),
-    "fr": _words(_FRENCH),
-    "ru": _words(_RUSSIAN),
+    "de": _word_set(_GERMAN),
+    "en": _word_set(_ENGLISH),
+    "es": _word_set(_SPANISH),
+    "fr": _word_set(_FRENCH),
+    "ru": _word_set(_RUSSIAN),
 }
 """Language (primary subtag) to its stop words; other languages have none."""

@@ -7,7 +7,7 @@ from collections import Counter
 from pkn_protocol.aliases import add_aliases
 
 # None of them is frequent in a neighbouring language.
-_WORDS = {
+_TELLTALE_WORDS = {
     "ca": "amb els però això aquest aquesta aquests dels també molt són hem més seva perquè fins quan pels",
     "eo": "kaj estas estis ankaŭ kiu kiuj kiel tiu tio ĉi ĉiu ĉe aŭ havas povas kiam antaŭ ĉar",
     "et": "ning või kuid oma mida seda selle kõik väga siis nagu veel kuidas pärast ainult peab kui aga",
@@ -22,15 +22,15 @@ _WORDS = {
     "st": "hore empa haholo batho bakeng kapa hobane tse tsa motho",
     "yi": "און איז דער פון פֿון ניט נישט זענען זײַנען האָט האט דאָס מיט אויף",
 }
-_LANGUAGE_OF = {word: lang for lang, words in _WORDS.items() for word in words.split()}
-_SIGNS = ".,;:!?\"'()*_«»„“”،؟।"
+_LANGUAGE_OF = {word: lang for lang, words in _TELLTALE_WORDS.items() for word in words.split()}
+_PUNCTUATION = ".,;:!?\"'()*_«»„“”،؟।"
 _TELLTALE_SHARE_DIVISOR = 25
 """Of the words one in so many must tell the language."""
 
 
 def guess_by_telltale_words(text: str, default: str) -> str | None:
     """Return the language of which a text has two such words. One is enough for the writer's own."""
-    words = {word.strip(_SIGNS) for word in text.lower().split()}
+    words = {word.strip(_PUNCTUATION) for word in text.lower().split()}
     counts = Counter(_LANGUAGE_OF[word] for word in sorted(words & _LANGUAGE_OF.keys()))
     for lang, count in counts.most_common():
         if lang == default or (count > 1 and count * _TELLTALE_SHARE_DIVISOR >= len(words)):

@@ -21,7 +21,7 @@ from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
 _STEM_MASK = np.uint32((1 << STEM_BITS) - 1)
-_WORD, _HALF = np.dtype("<u4"), np.dtype("<u2")
+_UINT32, _UINT16 = np.dtype("<u4"), np.dtype("<u2")
 
 
 class TermVector(NamedTuple):
@@ -41,7 +41,7 @@ class TermVector(NamedTuple):
 
     def sketch(self) -> Sketch:
         """Class all stems by their counts, however many they are."""
-        return sketch_of_counts(Counter(self._stems().tolist()).items(), self.length)
+        return sketch_of_counts(Counter(self._unpack_stems().tolist()).items(), self.length)
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
         """Pick those of the text's `tokens` that have a wanted stem."""
@@ -50,31 +50,33 @@ class TermVector(NamedTuple):
         return {tokens[number] for number in numbers if number < self.tokens}
 
     def token_sizes(self) -> NDArray[np.uint8 | np.uint32]:
-        return np.frombuffer(self.sizes, np.uint8 if len(self.sizes) == self.tokens else _WORD)
+        return np.frombuffer(self.sizes, np.uint8 if len(self.sizes) == self.tokens else _UINT32)
 
     def find(
-        self, wanted: frozenset[int], start: int = 0, end: int | None = None
+        self, target_stems: frozenset[int], start: int = 0, end: int | None = None
     ) -> tuple[NDArray[np.intp], list[int]]:
         """Return the places from `start` to `end` that have a wanted stem, and these stems."""
         packed, count = self.stems + b"\0", len(self.stems) // _STEM_BYTES
-        halves: NDArray[np.uint16] = np.ndarray(count, _HALF, packed, strides=_STEM_BYTES)
-        places = _table_of(wanted).take(halves[start:end]).nonzero()[0] + start
-        stems = (np.ndarray(count, _WORD, packed, strides=_STEM_BYTES)[places] & _STEM_MASK).tolist()
-        if wanted.issuperset(stems):
-            return places, stems
-        return places[[stem in wanted for stem in stems]], [stem for stem in stems if stem in wanted]
+        low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
+        positions = _lookup_table(target_stems).take(low_bits[start:end]).nonzero()[0] + start
+        stems = (np.ndarray(count, _UINT32, packed, strides=_STEM_BYTES)[positions] & _STEM_MASK).tolist()
+        if target_stems.issuperset(stems):
+            return positions, stems
+        return positions[[stem in target_stems for stem in stems]], [
+            stem for stem in stems if stem in target_stems
+        ]
 
-    def _stems(self) -> NDArray[np.uint32]:
-        words: NDArray[np.uint32] = np.ndarray(
-            len(self.stems) // _STEM_BYTES, _WORD, self.stems + b"\0", strides=_STEM_BYTES
+    def _unpack_stems(self) -> NDArray[np.uint32]:
+        values: NDArray[np.uint32] = np.ndarray(
+            len(self.stems) // _STEM_BYTES, _UINT32, self.stems + b"\0", strides=_STEM_BYTES
         )
-        return words & _STEM_MASK
+        return values & _STEM_MASK
 
 
 def packed_stems(stems: Sequence[int]) -> bytes:
     """Encode stems as a vector has them."""
-    packed = bytearray(_words(stems))
-    del packed[_STEM_BYTES :: _WORD.itemsize]
+    packed = bytearray(_pack_uint32(stems))
+    del packed[_STEM_BYTES :: _UINT32.itemsize]
     return bytes(packed)
 
 
@@ -83,17 +85,17 @@ def term_vector(text: TextStems) -> TermVector:
         sizes = bytes(text.sizes)
     except ValueError:
         # In a script without spaces a paragraph is one token.
-        sizes = _words(text.sizes)
+        sizes = _pack_uint32(text.sizes)
     return TermVector(len(text.analysed), len(text.sizes), packed_stems(text.whole), sizes)
 
 
-def _words(numbers: Sequence[int]) -> bytes:
+def _pack_uint32(numbers: Sequence[int]) -> bytes:
     return struct.pack(f"<{len(numbers)}I", *numbers)
 
 
 @lru_cache(maxsize=4)
-def _table_of(wanted: frozenset[int]) -> NDArray[np.bool_]:
+def _lookup_table(stems: frozenset[int]) -> NDArray[np.bool_]:
     """Mark the lower 16 bits of some stems, so that one pass finds any number of them."""
     table = np.zeros(1 << 16, np.bool_)
-    table[[stem & 0xFFFF for stem in wanted]] = True
+    table[[stem & 0xFFFF for stem in stems]] = True
     return table

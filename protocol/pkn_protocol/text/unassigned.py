@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-_RANGES = (
+_ENCODED_RANGES = (
     "oo-1 7-3 8-0 2-0 l-0 b2-0 13-1 1f-1 4-0 1k-7 s-3 7-a 7j-0 1p-1 2u-d 1o-1 1e-1 g-0 t-1 2-0 c-4 "
     "w-0 3-5 6l-0 9-1 3-1 n-0 8-0 2-2 5-1 a-1 3-1 5-7 2-3 3-0 6-1 q-1 4-0 7-3 3-1 n-0 8-0 3-0 3-0 3-1 "
     "2-0 6-3 3-1 4-2 2-6 5-0 2-6 i-9 4-0 a-0 4-0 n-0 8-0 3-0 6-1 b-0 4-0 4-1 2-e 5-1 d-6 8-0 4-0 9-1 "
@@ -46,16 +46,16 @@ _RANGES = (
 )
 
 
-def _ranges() -> list[tuple[int, int]]:
-    found = []
+def _decode_ranges() -> list[tuple[int, int]]:
+    ranges = []
     end = 0
-    for word in _RANGES.split():
-        distance, _, length = word.partition("-")
+    for encoded_range in _ENCODED_RANGES.split():
+        distance, _, length = encoded_range.partition("-")
         start = end + int(distance, 36)
         end = start + int(length, 36)
-        found.append((start, end))
-    return found
+        ranges.append((start, end))
+    return ranges
 
 
-UNASSIGNED = re.compile("[" + "".join(f"\\U{a:08x}-\\U{b:08x}" for a, b in _ranges()) + "]")
+UNASSIGNED = re.compile("[" + "".join(f"\\U{a:08x}-\\U{b:08x}" for a, b in _decode_ranges()) + "]")
 """Matches one such code point."""

@@ -23,8 +23,8 @@ def listed_words(text: str) -> set[str]:
     # Texts repeat their tokens, and most texts have only a few that are not ASCII.
     tokens = set(text.split())
     words = set(_ASCII_WORD.findall(" ".join(filter(str.isascii, tokens)).lower()))
-    others = normalize("NFKC", " ".join(filterfalse(str.isascii, tokens)))
-    return words.union(map(listed_form, set(_WORD.findall(UNSPACED.sub(" ", others)))))
+    non_ascii_text = normalize("NFKC", " ".join(filterfalse(str.isascii, tokens)))
+    return words.union(map(listed_form, set(_WORD.findall(UNSPACED.sub(" ", non_ascii_text)))))
 
 
 def listed_form(word: str) -> str:

@@ -17,7 +17,7 @@ from pkn_protocol.text.forms import (
     ALIASES,
     AMBIGUOUS_WORDS,
     CASED_NAMES,
-    STOP_NAMES,
+    STOP_WORD_NAMES,
     Piece,
     PieceKind,
     cased_names,
@@ -27,7 +27,7 @@ from pkn_protocol.text.forms import (
     in_run,
     numbers,
     read_pieces,
-    stop_names,
+    stop_word_names,
     without_points,
 )
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer, read_as
@@ -35,16 +35,16 @@ from pkn_protocol.text.languages import LANGUAGES, STOP_WORDS, UNSTEMMED, analys
 from pkn_protocol.text.normal import normal_form, normal_form_with_places
 
 # Bounds of the memory of tokens, as in the analysis.
-_CACHE_TOKENS = 20_000
-_CACHE_TOKEN_CHARS = 64
-_CACHE_TOKEN_STEMS = 12
+_MAX_CACHED_TOKENS = 20_000
+_MAX_CACHED_TOKEN_CHARS = 64
+_MAX_CACHED_TOKEN_STEMS = 12
 
 _TOKEN = re.compile(r"\S+")
-_ONE_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
+_PLAIN_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
 """A token of one ASCII word without a sign of a name, as most are: nothing is added to it."""
 _ASCII_WORD = re.compile("[0-9a-z]+")
-_CASED = CASED_NAMES | STOP_NAMES
-_WITH_FORMS = AMBIGUOUS_WORDS | ALIASES.keys()
+_CASE_SENSITIVE_NAMES = CASED_NAMES | STOP_WORD_NAMES
+_WORDS_WITH_OTHER_FORMS = AMBIGUOUS_WORDS | ALIASES.keys()
 
 BothStems: TypeAlias = tuple[list[int], list[int]]
 _Stems: TypeAlias = tuple[int, ...]
@@ -73,24 +73,24 @@ def both_stems(text: str, lang: str) -> BothStems:
 
 
 def read_stems(text: str, lang: str) -> TextStems:
-    reader = _Reader(read_as(lang))
-    known = reader.known.get
+    analyser = _IndexAnalyser(read_as(lang))
+    get_cached = analyser.cache.get
     analysed: list[int] = []
-    whole: list[int] = []
+    all_index_stems: list[int] = []
     sizes: list[int] = []
     for token in text.split():
-        stems, further = known(token) or reader.stems_of(token)
+        stems, index_stems = get_cached(token) or analyser.stems_of(token)
         analysed += stems
-        whole += further
-        sizes.append(len(further))
-    return TextStems(analysed, whole, sizes)
+        all_index_stems += index_stems
+        sizes.append(len(index_stems))
+    return TextStems(analysed, all_index_stems, sizes)
 
 
 def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]:
     """List those of some tokens, which have no white space, that have a wanted one of `whole_stems`."""
-    reader = _Reader(read_as(lang))
-    known, lacks = reader.known.get, wanted.isdisjoint
-    return [token for token in tokens if not lacks((known(token) or reader.stems_of(token))[1])]
+    analyser = _IndexAnalyser(read_as(lang))
+    get_cached, has_no_match = analyser.cache.get, wanted.isdisjoint
+    return [token for token in tokens if not has_no_match((get_cached(token) or analyser.stems_of(token))[1])]
 
 
 def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
@@ -98,70 +98,72 @@ def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
 
     Each word has the further forms of its token too, but only `wanted` ones: a token may have thousands.
     """
-    reader = _Reader(read_as(lang))
+    analyser = _IndexAnalyser(read_as(lang))
     for match in _TOKEN.finditer(text):
         token, offset = match.group(), match.start()
-        if (one := _plain_word(token)) is not None:
-            if one[1]:
-                stems = (reader.known.get(token) or reader.stems_of(token))[1]
-                yield Word(offset + one.start(1), offset + one.end(1), stems)
+        if (word_match := _match_plain_word(token)) is not None:
+            if word_match[1]:
+                stems = (analyser.cache.get(token) or analyser.stems_of(token))[1]
+                yield Word(offset + word_match.start(1), offset + word_match.end(1), stems)
             continue
         normal, starts, ends = normal_form_with_places(token)
-        together = dict.fromkeys(stem for stem in reader.together(token, normal) if stem in wanted)
-        for piece in _words(normal):
-            stems = (*reader.stems_of_piece(piece), *together)
+        extra_stems = dict.fromkeys(stem for stem in analyser.extra_stems(token, normal) if stem in wanted)
+        for piece in _searchable_pieces(normal):
+            stems = (*analyser.stems_of_piece(piece), *extra_stems)
             yield Word(offset + starts[piece.start], offset + ends[piece.end - 1], stems)
 
 
 def written_forms(token: str) -> set[str]:
     """Return all words of a token whose stems the index or a question may have."""
     normal = normal_form(token)
-    words = {piece.word for piece in _words(normal)}
+    words = {piece.word for piece in _searchable_pieces(normal)}
     words.update([ALIASES[word].lower() for word in words if word in ALIASES])
     return words.union(compounds(normal), numbers(normal), in_camel_case(token), normal_words(token))
 
 
 def heard(stems: Iterable[int]) -> frozenset[int]:
     """The stems of a question by somebody who tells no names apart, as a whole text may have them."""
-    return frozenset(other for stem in stems for other in (stem, *_NAMES_OF.get(stem, ())))
+    return frozenset(variant for stem in stems for variant in (stem, *_NAME_STEMS.get(stem, ())))
 
 
-class _Reader:
+class _IndexAnalyser:
     """The reading of one language, made for one text as `Analyser` is."""
 
-    __slots__ = ("_analyser", "_local", "_stop_words", "known")
+    __slots__ = ("_analyser", "_local_stemmer", "_stop_words", "cache")
 
     def __init__(self, language: str) -> None:
         self._analyser = Analyser(analysed_as(language))
-        self._local = LocalStemmer(language) if language in LOCAL_STEMMERS else None
+        self._local_stemmer = LocalStemmer(language) if language in LOCAL_STEMMERS else None
         self._stop_words = STOP_WORDS.get(language, frozenset())
-        self.known = _KNOWN[language]
+        self.cache = _TOKEN_CACHES[language]
 
     def stems_of(self, token: str) -> tuple[_Stems, _Stems]:
-        """The stems of a token between white space by both readings, which are remembered in `known`."""
+        """The stems of a token between white space by both readings, which are remembered in `cache`."""
         analysed = self._analyser.known.get(token)
         if analysed is None:
             analysed = self._analyser.stems_of(token)
-        if self._local is None and _plain_word(token) is not None:
-            whole = analysed
+        if self._local_stemmer is None and _match_plain_word(token) is not None:
+            index_stems = analysed
         else:
             normal = normal_form(token)
             if (
-                self._local is None
+                self._local_stemmer is None
                 and token.isascii()
-                and _WITH_FORMS.isdisjoint(_ASCII_WORD.findall(normal))
+                and _WORDS_WITH_OTHER_FORMS.isdisjoint(_ASCII_WORD.findall(normal))
             ):
-                own: Sequence[int] = analysed
+                word_stems: Sequence[int] = analysed
             else:
-                own = [stem for piece in _words(normal) for stem in self.stems_of_piece(piece)]
+                word_stems = [
+                    stem for piece in _searchable_pieces(normal) for stem in self.stems_of_piece(piece)
+                ]
             # A word that stands twice counts twice; a further form that is the same word adds nothing.
-            further = dict.fromkeys(self.together(token, normal))
-            whole = (*own, *filterfalse(set(own).__contains__, further))
-        if len(token) <= _CACHE_TOKEN_CHARS and len(whole) <= _CACHE_TOKEN_STEMS:
-            if len(self.known) >= _CACHE_TOKENS:
-                self.known.clear()
-            self.known[token] = analysed, whole
-        return analysed, whole
+            extra_stems = dict.fromkeys(self.extra_stems(token, normal))
+            index_stems = (*word_stems, *filterfalse(set(word_stems).__contains__, extra_stems))
+        if len(token) <= _MAX_CACHED_TOKEN_CHARS and len(index_stems) <= _MAX_CACHED_TOKEN_STEMS:
+            if len(self.cache) >= _MAX_CACHED_TOKENS:
+                self.cache.clear()
+            self.cache[token] = analysed, index_stems
+        return analysed, index_stems
 
     def stems_of_piece(self, piece: Piece) -> _Stems:
         """The stems of one word: its own, that of another way to write it, and that of all its forms."""
@@ -175,31 +177,37 @@ class _Reader:
         if piece.word in ALIASES:
             return stem, stem_hash(ALIASES[piece.word])
         plain = without_points(piece.word)
-        other = stem if plain == piece.word else self._analyser.stem_of(plain)
-        found = (stem,) if other is None or other == stem else (stem, other)
-        return found if self._local is None else (*found, self._local.stem_of(piece.word))
+        plain_stem = stem if plain == piece.word else self._analyser.stem_of(plain)
+        stems = (stem,) if plain_stem is None or plain_stem == stem else (stem, plain_stem)
+        return stems if self._local_stemmer is None else (*stems, self._local_stemmer.stem_of(piece.word))
 
-    def together(self, token: str, normal: str) -> Iterator[int]:
+    def extra_stems(self, token: str, normal: str) -> Iterator[int]:
         """The stems of a token's words as one, and of the words within one."""
         if not normal.isalnum():
-            yield from self._stems(compounds(normal, self._stop_words))
+            yield from self._stem_words(compounds(normal, self._stop_words))
             yield from map(stem_hash, numbers(normal))
         if not token.islower():
-            yield from self._stems(in_camel_case(token))
+            yield from self._stem_words(in_camel_case(token))
             yield from map(stem_hash, cased_names(token))
-            yield from (stem_hash(word.upper()) for word in stop_names(token) if word in self._stop_words)
+            yield from (
+                stem_hash(word.upper()) for word in stop_word_names(token) if word in self._stop_words
+            )
 
-    def _stems(self, words: Iterator[str]) -> Iterator[int]:
+    def _stem_words(self, words: Iterator[str]) -> Iterator[int]:
         return (stem for stem in map(self._analyser.stem_of, words) if stem is not None)
 
 
-def _plain_word(token: str) -> re.Match[str] | None:
+def _match_plain_word(token: str) -> re.Match[str] | None:
     """Match a token that has no further forms; the group is its one word, if any."""
-    one = _ONE_WORD.fullmatch(token)
-    return None if one is None or one[1] in _CASED or one[1].lower() in _WITH_FORMS else one
+    match = _PLAIN_WORD.fullmatch(token)
+    return (
+        None
+        if match is None or match[1] in _CASE_SENSITIVE_NAMES or match[1].lower() in _WORDS_WITH_OTHER_FORMS
+        else match
+    )
 
 
-def _words(normal: str) -> Iterator[Piece]:
+def _searchable_pieces(normal: str) -> Iterator[Piece]:
     for piece in read_pieces(normal):
         if piece.kind is PieceKind.RUN:
             yield from in_run(piece)
@@ -207,10 +215,10 @@ def _words(normal: str) -> Iterator[Piece]:
             yield piece
 
 
-_KNOWN: dict[str, dict[str, tuple[_Stems, _Stems]]] = {
+_TOKEN_CACHES: dict[str, dict[str, tuple[_Stems, _Stems]]] = {
     language: WordDict() for language in (*LANGUAGES, *LOCAL_STEMMERS, UNSTEMMED)
 }
-_NAMES_OF: dict[int, _Stems] = {
+_NAME_STEMS: dict[int, _Stems] = {
     stem_hash(word): tuple(
         stem_hash(name) for name in (exact_name(word), f"{word}#", f"{word}++", f".{word}")
     )

@@ -18,12 +18,16 @@ from pkn_protocol.text.normal import normal_form, without_accents
 HASH_BYTES = 2
 _MAX_FOLDED_CHARS = 10_000
 """Bound of the table of folded characters. Chinese texts use some 4,000."""
-_FOLDED_ASCII = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256)).lower()
+_ASCII_FOLDING_TABLE = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256)).lower()
 
 
 def word_hashes(text: str) -> bytes:
     """Hash the words of a text. In a script without spaces each character is a word."""
-    folded = text.encode().translate(_FOLDED_ASCII) if text.isascii() else text.translate(_FOLDED).encode()
+    folded = (
+        text.encode().translate(_ASCII_FOLDING_TABLE)
+        if text.isascii()
+        else text.translate(_FOLDING_TABLE).encode()
+    )
     words = folded.split()
     return struct.pack(f"<{len(words)}H", *map(crc_hqx, words, repeat(0)))
 
@@ -43,11 +47,11 @@ class _FoldedChars(dict[int, str]):
         if len(self) >= _MAX_FOLDED_CHARS:
             self.clear()
         parts = normalize("NFKD", without_accents(without_points(normal_form(chr(code)))))
-        self[code] = folded = "".join(map(_fold, parts))
+        self[code] = folded = "".join(map(_fold_char, parts))
         return folded
 
 
-def _fold(char: str) -> str:
+def _fold_char(char: str) -> str:
     kind = category(char)
     # Some of the other numbers are emoji too, so a phrase has them twice.
     if kind[0] == "M" or kind == "No":
@@ -57,4 +61,4 @@ def _fold(char: str) -> str:
     return f" {char} " if UNSPACED.match(char) else char
 
 
-_FOLDED = _FoldedChars()
+_FOLDING_TABLE = _FoldedChars()

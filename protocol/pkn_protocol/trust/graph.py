@@ -27,20 +27,20 @@ def distances(
     horizon: int = HORIZON,
 ) -> dict[AuthorId, int]:
     """The distance of everybody within the horizon; who is blocked is never in it, nor leads to anybody."""
-    shut_out = frozenset(blocked)
-    found = {me: 0}
-    edge = [me]
+    excluded = frozenset(blocked)
+    distance_of = {me: 0}
+    frontier = [me]
     for distance in range(1, horizon + 1):
         reached: list[AuthorId] = []
-        for author in edge:
+        for author in frontier:
             # One's own vouches are for others to read: whom I trust is said by trust alone.
             people = trusted if author == me else vouches.get(author, ())
             for person in people:
-                if person not in found and person not in shut_out:
-                    found[person] = distance
+                if person not in distance_of and person not in excluded:
+                    distance_of[person] = distance
                     reached.append(person)
-        edge = reached
-    return found
+        frontier = reached
+    return distance_of
 
 
 def introducers(near: Mapping[AuthorId, int], vouches: Vouches) -> dict[AuthorId, AuthorId]:
@@ -48,17 +48,17 @@ def introducers(near: Mapping[AuthorId, int], vouches: Vouches) -> dict[AuthorId
 
     `near` has the distances of everybody within the horizon. A trusted person stands for themselves.
     """
-    found = {author: author for author, distance in near.items() if distance == 1}
-    edge = sorted(found)
-    while edge:
+    introducer_of = {author: author for author, distance in near.items() if distance == 1}
+    frontier = sorted(introducer_of)
+    while frontier:
         reached = []
-        for author in edge:
+        for author in frontier:
             for person in vouches.get(author, ()):
-                if person not in found and near.get(person) == near[author] + 1:
-                    found[person] = found[author]
+                if person not in introducer_of and near.get(person) == near[author] + 1:
+                    introducer_of[person] = introducer_of[author]
                     reached.append(person)
-        edge = sorted(reached)
-    return found
+        frontier = sorted(reached)
+    return introducer_of
 
 
 def weights(
@@ -75,20 +75,20 @@ def weights(
     judged; of several ways to a person the best counts. So all who stand behind one voucher weigh together
     less than that voucher, and a vouch never lowers the weight of the person it is for.
     """
-    shut_out = {me, *blocked}
-    judged = shut_out.union(trusted)
-    edge = {author: 1.0 for author in trusted if author not in shut_out}
-    best = dict(edge)
+    excluded = {me, *blocked}
+    already_rated = excluded.union(trusted)
+    frontier = {author: 1.0 for author in trusted if author not in excluded}
+    best = dict(frontier)
     for _ in range(1, horizon):
         reached: dict[AuthorId, float] = {}
-        for author, weight in edge.items():
-            people = set(vouches.get(author, ())) - judged - {author}
+        for author, weight in frontier.items():
+            people = set(vouches.get(author, ())) - already_rated - {author}
             for person in people:
-                handed = weight * HANDED_ON / len(people)
-                if handed > max(best.get(person, 0.0), reached.get(person, 0.0)):
-                    reached[person] = handed
+                passed_weight = weight * HANDED_ON / len(people)
+                if passed_weight > max(best.get(person, 0.0), reached.get(person, 0.0)):
+                    reached[person] = passed_weight
         best |= reached
-        edge = reached
+        frontier = reached
     return best
 
 
@@ -101,7 +101,7 @@ def shares(
     horizon: int = HORIZON,
 ) -> dict[AuthorId, float]:
     """Each one's part of what is to be divided: the weights, divided by their sum. They add up to 1."""
-    weighed = weights(me, trusted, blocked, vouches, horizon=horizon)
+    author_weights = weights(me, trusted, blocked, vouches, horizon=horizon)
     # In a fixed order, since the last bits of a sum depend on it.
-    whole = sum(weighed[author] for author in sorted(weighed))
-    return {author: weight / whole for author, weight in weighed.items()}
+    total = sum(author_weights[author] for author in sorted(author_weights))
+    return {author: weight / total for author, weight in author_weights.items()}

@@ -11,15 +11,15 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.trust.quotas import circle_cuts
 from pkn_protocol.values import value_class
 
-MAX_PARTNER_TEAM = 32
+MAX_PARTNER_TEAM_SIZE = 32
 """Members of a team whose writers are partners. A larger team is seldom one of people who know each other."""
-LIST_MS = 30 * 86_400_000
+LIST_LIFETIME_MS = 30 * 86_400_000
 """Life of a list without a connection to its device. No deletion reaches its leads' records meanwhile."""
-LEADS_BYTES = 32 * 1024 * 1024
+MAX_LEADS_BYTES = 32 * 1024 * 1024
 """Records of all leads: about 50,000 summaries."""
-LEADS_SHARE = 50
+LEADS_DISK_DIVISOR = 50
 """The part of the disk for these records. With their indexes they take five times as much."""
-SPARE_SHARE = 10
+HEADROOM_DIVISOR = 10
 """A cut frees this part of a lead's share, so that not each new record raises a floor."""
 
 
@@ -29,7 +29,7 @@ class LeadList:
 
     partner: AuthorId
     device: DeviceId
-    heard: int
+    last_connected: int
     authors: tuple[AuthorId, ...]
 
 
@@ -38,44 +38,46 @@ class Partners:
     """The people with whom a user exchanges leads, the friends that she names, and those that each named."""
 
     people: frozenset[AuthorId] = frozenset()
-    named: tuple[AuthorId, ...] = ()
-    lists: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
+    own_friends: tuple[AuthorId, ...] = ()
+    lead_lists: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
 
-    def named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
+    def friends_named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
         if person not in self.people:
             return ()
-        return tuple(islice((friend for friend in self.named if friend != person), MAX_LEADS))
+        return tuple(islice((friend for friend in self.own_friends if friend != person), MAX_LEADS))
 
     def leads(self, known: Collection[AuthorId]) -> dict[AuthorId, tuple[AuthorId, ...]]:
         """Map each listed author who is not `known` to the partners who named them."""
         leads: dict[AuthorId, tuple[AuthorId, ...]] = {}
-        for partner in sorted(self.lists):
-            for author in self.lists[partner].difference(known):
+        for partner in sorted(self.lead_lists):
+            for author in self.lead_lists[partner].difference(known):
                 leads[author] = (*leads.get(author, ()), partner)
         return leads
 
 
-def current_lists(
+def current_lead_lists(
     lists: Iterable[LeadList], partners: Collection[AuthorId], now: int
 ) -> dict[AuthorId, frozenset[AuthorId]]:
     """Join the lists of each partner's devices, as far as they hold at `now`."""
     by_partner: dict[AuthorId, list[tuple[AuthorId, ...]]] = {}
-    for listed in sorted(lists, key=lambda listed: (-listed.heard, listed.device)):
-        if listed.partner in partners and now - listed.heard < LIST_MS:
-            by_partner.setdefault(listed.partner, []).append(listed.authors)
+    for lead_list in sorted(lists, key=lambda lead_list: (-lead_list.last_connected, lead_list.device)):
+        if lead_list.partner in partners and now - lead_list.last_connected < LIST_LIFETIME_MS:
+            by_partner.setdefault(lead_list.partner, []).append(lead_list.authors)
     return {
-        partner: frozenset(islice(dict.fromkeys(chain(*parts)), MAX_LEADS))
-        for partner, parts in by_partner.items()
+        partner: frozenset(islice(dict.fromkeys(chain(*device_lists)), MAX_LEADS))
+        for partner, device_lists in by_partner.items()
     }
 
 
-def leads_room(max_disk: int) -> int:
+def leads_disk_budget(max_disk: int) -> int:
     """Return the bytes for the records of all leads."""
-    return min(LEADS_BYTES, max(0, max_disk) // LEADS_SHARE)
+    return min(MAX_LEADS_BYTES, max(0, max_disk) // LEADS_DISK_DIVISOR)
 
 
-def lead_cuts(
-    lists: Iterable[Collection[AuthorId]], sizes: Mapping[AuthorId, int], room: int
+def lead_size_limits(
+    lists: Iterable[Collection[AuthorId]], sizes: Mapping[AuthorId, int], budget: int
 ) -> dict[AuthorId, int]:
     """Find the leads who must lose records, and the bytes that each keeps. `sizes` has each one's bytes."""
-    return {author: size - size // SPARE_SHARE for author, size in circle_cuts(lists, sizes, room).items()}
+    return {
+        author: size - size // HEADROOM_DIVISOR for author, size in circle_cuts(lists, sizes, budget).items()
+    }

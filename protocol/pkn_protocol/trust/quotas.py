@@ -72,16 +72,16 @@ def author_quotas(
     `max_disk` in bytes. Together they are at most half of it, however many people there are: there is no
     least quota, since a crowd of names would then fill the disk.
     """
-    room = max(0, max_disk) // RECORDS_SHARE
+    budget = max(0, max_disk) // RECORDS_SHARE
     return {
-        author: Quota(int(room * share)) for author, share in shares(me, trusted, blocked, vouches).items()
+        author: Quota(int(budget * share)) for author, share in shares(me, trusted, blocked, vouches).items()
     }
 
 
 def stranger_quota(strangers: int, *, max_disk: int) -> Quota:
     """The quota of each stranger when there are so many of them."""
-    together = max(0, max_disk) // STRANGERS_SHARE
-    return Quota(min(STRANGER_BYTES, together // max(1, strangers)), STRANGER_RECORDS)
+    budget = max(0, max_disk) // STRANGERS_SHARE
+    return Quota(min(STRANGER_BYTES, budget // max(1, strangers)), STRANGER_RECORDS)
 
 
 def member_quota(members: int, *, max_disk: int) -> Quota:
@@ -96,11 +96,11 @@ def circles_room(max_disk: int) -> int:
 
 def fair_level(sizes: Collection[int], room: int) -> int:
     """Find the most bytes that each may keep, so that all fit and only the largest lose (max-min fair)."""
-    left = room
-    for number, size in enumerate(sorted(sizes)):
-        if size > (level := left // (len(sizes) - number)):
+    room_left = room
+    for index, size in enumerate(sorted(sizes)):
+        if size > (level := room_left // (len(sizes) - index)):
             return level
-        left -= size
+        room_left -= size
     return room
 
 
@@ -111,13 +111,16 @@ def circle_cuts(
 
     An author in several circles counts for the smallest.
     """
-    left = dict(held)
-    groups = [{one: left.pop(one) for one in circle if one in left} for circle in sorted(circles, key=len)]
+    unassigned = dict(held)
+    groups = [
+        {author: unassigned.pop(author) for author in circle if author in unassigned}
+        for circle in sorted(circles, key=len)
+    ]
     quota = fair_level([sum(group.values()) for group in groups], room)
     cuts: dict[AuthorId, int] = {}
     for group in groups:
         level = fair_level(group.values(), quota)
-        cuts |= {one: level for one, size in group.items() if size > level}
+        cuts |= {author: level for author, size in group.items() if size > level}
     return cuts
 
 
@@ -128,8 +131,10 @@ def close_cap(share: int, *, max_disk: int) -> int:
 
 def distant_cap(share: int, people: int, *, max_disk: int) -> int:
     """The cap on each kind for anybody else, when records of so many people are kept."""
-    most = max_disk // CAP_SHARE
-    return max(MIN_CAP_BYTES, min(SMALL_CAP_BYTES, most // max(1, people)), min(share // CAPS_A_QUOTA, most))
+    max_cap = max_disk // CAP_SHARE
+    return max(
+        MIN_CAP_BYTES, min(SMALL_CAP_BYTES, max_cap // max(1, people)), min(share // CAPS_A_QUOTA, max_cap)
+    )
 
 
 def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | None:

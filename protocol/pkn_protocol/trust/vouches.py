@@ -17,23 +17,27 @@ def standing_vouches(records: Iterable[Record], *, now: int) -> dict[AuthorId, f
     of several the greatest (time, id). It may say that the vouch is withdrawn. Records that are not
     understood, have expired, or lie too far ahead of `now` say nothing, nor does a vouch for oneself.
     """
-    speaking = [(r, r.body) for r in records if isinstance(r.body, Vouch) and _speaks(r, now)]
-    replaced = {(record.author, old) for record, _ in speaking for old in record.replaces}
+    effective = [
+        (record, record.body)
+        for record in records
+        if isinstance(record.body, Vouch) and _is_in_effect(record, now)
+    ]
+    replaced = {(record.author, replaced_id) for record, _ in effective for replaced_id in record.replaces}
     current: dict[tuple[AuthorId, AuthorId], tuple[int, Cid, bool]] = {}
-    for record, vouch in speaking:
+    for record, vouch in effective:
         if (record.author, record.id) in replaced:
             continue
         pair = (record.author, vouch.person)
-        said = (record.time, record.id, vouch.vouched)
-        if pair not in current or said > current[pair]:
-            current[pair] = said
-    found: dict[AuthorId, set[AuthorId]] = defaultdict(set)
+        candidate = (record.time, record.id, vouch.vouched)
+        if pair not in current or candidate > current[pair]:
+            current[pair] = candidate
+    vouched_by_author: dict[AuthorId, set[AuthorId]] = defaultdict(set)
     for (author, person), (_, _, vouched) in current.items():
         if vouched and author != person:
-            found[author].add(person)
-    return {author: frozenset(people) for author, people in found.items()}
+            vouched_by_author[author].add(person)
+    return {author: frozenset(people) for author, people in vouched_by_author.items()}
 
 
-def _speaks(record: Record, now: int) -> bool:
+def _is_in_effect(record: Record, now: int) -> bool:
     expired = record.expires is not None and record.expires <= now
     return record.understood and not expired and record.time <= now + MAX_AHEAD_MS

@@ -12,7 +12,7 @@ from pkn_protocol.control.items import EDIT, PUBLISH, EditRequest, PublishReques
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Comment
-from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES
+from pkn_protocol.records.referrals import MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.remarks.service import Enclosed
 from tests.support.chromium import Visit
@@ -589,7 +589,7 @@ def test_pictures_go_along_up_to_their_size_limit(three, tmp_path):
     anna, _, bea = three
     question, referral = pass_on(three)
     files = {f"{number}.png": photo("PNG", size=(2400, 2400)) for number in range(3)}
-    assert 2 * len(files["0.png"]) < PICTURE_BYTES < 3 * len(files["0.png"])
+    assert 2 * len(files["0.png"]) < MAX_TOTAL_PICTURE_BYTES < 3 * len(files["0.png"])
     import_note(bea, tmp_path / "more", "# Album\n\n" + " ".join(f"![]({name})" for name in files), files)
     assert "together" in bea.run("answer", referral, "--with", "Album", "--yes").stderr
     settle()

@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.news import News
-from pkn_protocol.teams.disputes import WITNESS_MS
+from pkn_protocol.teams.disputes import WITNESS_PERIOD_MS
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.social.circles import team_pulls
@@ -66,7 +66,7 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
     await remove(bruno, "Anna", "Chiara")
     await office.stop(bruno)
     assert office.members(dario) == {bruno, dario}
-    dario.offset = WITNESS_MS + 60_000 if is_too_late else 0
+    dario.offset = WITNESS_PERIOD_MS + 60_000 if is_too_late else 0
     await office.start(chiara)
     await meet(chiara, dario)
     await settle()

@@ -186,7 +186,7 @@ async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Memb
     with pytest.raises(DomainError, match="also in the sections"):
         await anna.daemon.social.circles.join("aero", CircleRequest())
     await anna.daemon.social.circles.join("aero", YES)
-    section = next(one for one in anna.daemon.social.people.view.teams.values() if one.follows)
+    section = next(one for one in anna.daemon.social.people.view.teams.values() if one.followed_team_id)
     assert not section.log.removals(brunos_key)
 
 

@@ -13,13 +13,13 @@ from pathlib import Path
 import psutil
 import pytest
 
-from pkn_protocol.caches import forget_words
+from pkn_protocol.caches import clear_text_caches
 from pknd.base.worker import ProcessKilled, Worker, WorkerFailed
 from tests.support.harness import wait_for
 
 CHILD = """
 import os, threading
-from pkn_protocol.caches import forget_words
+from pkn_protocol.caches import clear_text_caches
 from pknd.base.worker import MAX_REPLY_BYTES, Pipes
 
 def answer(request):
@@ -105,7 +105,7 @@ def test_an_erasure_empties_the_caches_of_a_child(tmp_path: Path) -> None:
     with closing(Worker("keeping", seconds=60, environment={"PYTHONPATH": str(tmp_path)})) as worker:
         assert worker.ask(b"sesame") == worker.ask(b"other") == b"sesame"
         pid = worker.pid
-        forget_words()
+        clear_text_caches()
         wait_for("the child to forget", lambda: worker.ask(b"other") == b"other")
         assert worker.pid == pid
 

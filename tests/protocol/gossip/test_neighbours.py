@@ -243,7 +243,7 @@ def test_the_members_of_a_section_find_each_other_in_a_large_team() -> None:
 
 def test_an_admin_dials_each_picked_person_once() -> None:
     hood = Neighbourhood[int](chance=Random(1).random, limits=ViewLimits(full=0, target=0))
-    people = [NeighbourCandidate(one, sections=frozenset({"board"}), picked=True) for one in range(7)]
+    people = [NeighbourCandidate(one, sections=frozenset({"board"}), is_newly_added=True) for one in range(7)]
     for one in people[:5]:
         hood.connected(one)
     hood.disconnected(4)

@@ -7,10 +7,16 @@ from urllib.parse import quote
 import pytest
 
 from pkn_protocol.control.invitations import Invitation, InvitationState
-from pkn_protocol.invitations.message import INVITER, TEAM, Message, read_claim, write_message
+from pkn_protocol.invitations.message import (
+    INVITER_LABEL,
+    TEAM_LABEL,
+    InvitationMessage,
+    read_message_field,
+    write_message,
+)
 
 
-def message_for(team: str | None, inviter: str = "Anna") -> Message:
+def message_for(team: str | None, inviter: str = "Anna") -> InvitationMessage:
     invitation = Invitation(
         1,
         "P" * 150,
@@ -31,7 +37,7 @@ def test_the_longest_names_fit_a_mailto_address_and_a_file_name(team: str | None
     message = message_for(team, "../" + "李" * 169)
     assert len(quote(message.subject + message.text.replace("\n", "\r\n"))) < 1950
     assert len(message.file_name.encode()) < 255 and not set(message.file_name) & set('/\\<>:"|?*')
-    assert read_claim(message.text, INVITER).startswith("../李")
+    assert read_message_field(message.text, INVITER_LABEL).startswith("../李")
 
 
 def test_the_private_name_for_a_teams_owner_stays_at_home() -> None:
@@ -39,4 +45,4 @@ def test_the_private_name_for_a_teams_owner_stays_at_home() -> None:
 
 
 def test_a_claim_cannot_reorder_the_words_around_it() -> None:
-    assert read_claim("Team: \u202eorea\n", TEAM) == ""
+    assert read_message_field("Team: \u202eorea\n", TEAM_LABEL) == ""

@@ -11,8 +11,8 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError
-from pkn_protocol.live.batches import Batch, Start
-from pkn_protocol.live.rejoining import rejoin
+from pkn_protocol.live.batches import Batch, DraftStart
+from pkn_protocol.live.rejoining import rejoin_texts
 from pkn_protocol.live.session import LiveSession
 from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.cbor import encode
@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
 from tests.vectors import live
 
 ITEM = dag_cbor_cid(b"page")
-START = Start((ITEM,), 1, "Minutes", (), "")
+START = DraftStart((ITEM,), 1, "Minutes", (), "")
 TICK = 0.05
 
 
@@ -47,11 +47,11 @@ class Machine:
 
     def edit(self) -> None:
         tree = self.tree
-        self.pending[:0] = tree.batches(tree.fork(self.head)[1])
+        self.pending[:0] = tree.batches(tree.find_fork(self.head)[1])
         self.head = tree.head
         self.pending = [one for one in self.pending if not one.is_in(tree.clock)]
-        if not self.pending and (tip := tree.loose()):
-            self.pending = [one for one in tree.batches(tree.fork(tip)[1]) if not one.is_in(tree.clock)]
+        if not self.pending and (tip := tree.find_unmerged_tip()):
+            self.pending = [one for one in tree.batches(tree.find_fork(tip)[1]) if not one.is_in(tree.clock)]
         if self.pending and self.offered != tree.head:
             self.offered = tree.head
             self.session.offer(self.tab, tree.head, self.pending[:256])
@@ -69,7 +69,7 @@ class Network:
     def cut(self, one: int, other: int) -> None:
         for near, far in ((one, other), (other, one)):
             self.wires.pop((near, far), None)
-            self.machines[near].session.lose(self.machines[far].me.device)
+            self.machines[near].session.remove_peer(self.machines[far].me.device)
 
     def tick(self, chance: random.Random) -> None:
         self.now += TICK
@@ -106,7 +106,7 @@ def test_each_acknowledged_batch_ends_in_every_line_once(seeds: range) -> None:
             elif act < 0.57:
                 network.cut(*chance.choice(pairs))
             elif act < 0.585:
-                lost |= {one for one in machine.pending if not one.is_in(machine.tree.whole_clock())}
+                lost |= {one for one in machine.pending if not one.is_in(machine.tree.merged_clock())}
                 for other in range(size):
                     network.cut(number, other)
                 machine.restart(network.now)
@@ -118,8 +118,10 @@ def test_each_acknowledged_batch_ends_in_every_line_once(seeds: range) -> None:
             network.tick(chance)
         [line] = {tuple(one.tree.batches(one.tree.line)) for one in network.machines}
         assert len(line) == len(set(line)) and typed - lost <= set(line), seed
-        assert sum(one.session.followed is None for one in network.machines) == 1, seed
-        assert not any(network.wires.values()) and all(one.session.due is None for one in network.machines)
+        assert sum(one.session.upstream is None for one in network.machines) == 1, seed
+        assert not any(network.wires.values()) and all(
+            one.session.deadline is None for one in network.machines
+        )
 
 
 def test_a_distant_writer_gets_a_turn_while_the_host_types_steadily() -> None:
@@ -146,7 +148,7 @@ def test_a_distant_writer_gets_a_turn_while_the_host_types_steadily() -> None:
     ],
 )
 def test_two_sides_of_a_split_keep_their_common_lines_once(one: str, other: str, both: str) -> None:
-    assert rejoin("A\n\nZ\n", one + "\n", other + "\n") == both + "\n"
+    assert rejoin_texts("A\n\nZ\n", one + "\n", other + "\n") == both + "\n"
 
 
 def test_malformed_messages_of_the_vectors_are_refused() -> None:

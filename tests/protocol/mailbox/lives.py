@@ -9,7 +9,7 @@ from typing import Any
 from pkn_protocol.mailbox import reading, writing
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS, MINUTE_MS
 from pkn_protocol.mailbox.files import FileKind
-from pkn_protocol.mailbox.shelf import Shelf
+from pkn_protocol.mailbox.snapshot import MailboxSnapshot
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import DeviceRetraction
 from pkn_protocol.teams.changes import Add, Follows, Key, Link, Lost, Remove, SetMailbox
@@ -66,7 +66,7 @@ class Life(Cloud):
         self.now += DAY_MS
         ends &= self.calm()
         failed.update(self._check_members(), self._check_secrecy(), self._check_storage(is_late=False))
-        self.now += writing.UNREAD_MS + DAY_MS
+        self.now += writing.UNREAD_RETENTION_MS + DAY_MS
         ends &= self.calm()
         return failed.union(
             self._check_storage(is_late=True), () if ends else ["reading or writing does not end"]
@@ -213,7 +213,7 @@ class Life(Cloud):
     def _stored(self) -> set[Cid]:
         names = set[str]().union(*self.places)
         # A replacement that a limit has split can overtake its records.
-        if self.upload_bytes < writing.PACK_BYTES:
+        if self.upload_bytes < writing.FULL_PACK_BYTES:
             names.update(*(one.uploads() for one in self.machines))
         return {one.id for name in names for one in self.files[name].records}
 
@@ -233,7 +233,7 @@ class Life(Cloud):
         return [
             one
             for one in self.machines
-            if here.counts(one.me, one.device) and (one.teams() or (one.me, one.device) in known)
+            if here.is_member_device(one.me, one.device) and (one.teams() or (one.me, one.device) in known)
         ]
 
     def _forge(self) -> None:
@@ -252,7 +252,7 @@ class Life(Cloud):
         anna, known = self.anna, self.erased | self.anna.home.records.keys()
         for team in anna.teams():
             for catalogue in anna.home.catalogues.values():
-                shelf = Shelf(anna.shelf(team.id).here, catalogue.entries)
+                shelf = MailboxSnapshot(anna.shelf(team.id).local_state, catalogue.entries)
                 for pack in (*reading.unread_packs(shelf), *reading.locked_packs(shelf)):
                     known.update(one.id for one in self.files[pack.name].records)
         # The storage may lose the only copy, and nothing of a lost device is believed.
@@ -335,15 +335,17 @@ class Life(Cloud):
             if any(one.id in gone for file in due for one in file.records):
                 yield "an erased record stays in the storage"
             kept = [one for one in anna.shelf(team.id).files.values() if one.is_sound]
-            may_merge = self.upload_bytes == writing.PACK_BYTES
+            may_merge = self.upload_bytes == writing.FULL_PACK_BYTES
             if (
                 is_late
                 and may_merge
-                and len(kept) > 2 * writing.MERGED * len(team.epochs) + 3 * len(self.machines)
+                and len(kept) > 2 * writing.PACKS_PER_MERGE * len(team.epochs) + 3 * len(self.machines)
             ):
                 yield "too many files stay"
         # Damage that no member has noticed cannot be mended.
-        if self.damaged & self.listed <= {name for _, said in anna.shelf().receipts for name in said.damaged}:
+        if self.damaged & self.listed <= {
+            name for _, said in anna.shelf().receipts for name in said.damaged_files
+        }:
             heir = Machine(self, anna.me, has_words=True)
             self.machines.remove(heir)
             heir.sync()

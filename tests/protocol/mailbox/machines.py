@@ -14,16 +14,16 @@ from itertools import count
 from typing import Any, NamedTuple
 
 from pkn_protocol.mailbox import reading, receipts, writing
-from pkn_protocol.mailbox.bodies import Knock, Message
-from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, CatalogueEntry, Contents, FileStatus
-from pkn_protocol.mailbox.files import Cover, FileKind, Lock
-from pkn_protocol.mailbox.moving import is_left
-from pkn_protocol.mailbox.shelf import Holding, MailboxLocalState, Shelf
+from pkn_protocol.mailbox.bodies import Knock, MessageBody
+from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, CatalogueEntry, FileStatus, PackContents
+from pkn_protocol.mailbox.files import Cover, FileKind, LockMarks
+from pkn_protocol.mailbox.moving import is_place_abandoned
+from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState, MailboxSnapshot
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Act, Add, Change, Key, Lost, Remove
-from pkn_protocol.teams.disputes import disputed_causes, is_witness, judge
+from pkn_protocol.teams.disputes import disputed_removals_of, is_witness, judge_changes
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.sections import due_people, removals_by
+from pkn_protocol.teams.sections import people_due_for_removal, people_to_remove
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.uploads import UploadLimit
 
@@ -56,10 +56,10 @@ class File:
     needs: tuple[bytes, ...] = ()
     records: Sequence[Record] = ()
     gone: Mapping[Cid, Cid] = field(default_factory=dict)
-    message: Message | None = None
+    message: MessageBody | None = None
 
     def __post_init__(self) -> None:
-        self.lock = Lock.of(self.name.encode(), (self.cover.secret, *self.needs))
+        self.lock = LockMarks.of(self.name.encode(), (self.cover.secret, *self.needs))
         self.size = 1 + RECORD_BYTES * len(self.records)
 
 
@@ -110,7 +110,7 @@ class Cloud:
         self.chance, self._numbers, self.now = random.Random(seed), count(1), 10**12
         self.files: dict[str, File] = {}
         self.places: list[set[str]] = [set()]
-        self.upload_bytes = writing.PACK_BYTES
+        self.upload_bytes = writing.FULL_PACK_BYTES
         self.damaged: set[str] = set()
         self.machines: list[Machine] = []
         self.requests = 0
@@ -143,7 +143,7 @@ class Machine:
         self._folders = defaultdict[int, set[str]](set)
         self._queues = defaultdict[int, list[tuple[bool, str]]](list)
         self._limit = UploadLimit()
-        self._turn = writing.Turn()
+        self._turn = writing.TurnTimer()
         self._idle: dict[int, object] = {}
         self.follow()
         cloud.machines.append(self)
@@ -162,19 +162,21 @@ class Machine:
 
     def membership(self, circle: str = TEAM) -> MailboxLocalState:
         team, outer = self.team(circle), self.team()
-        due = due_people(team, outer) if circle == SECTION else ()
+        due = people_due_for_removal(team, outer) if circle == SECTION else ()
         return MailboxLocalState(
             team,
             self.me,
             self.device,
             self.now,
-            due=due,
-            removed=outer.log.lost,
-            takes_part=not self.has_left,
+            due_for_removal=due,
+            removed_devices=outer.log.lost,
+            is_participating=not self.has_left,
         )
 
     def may_write(self, circle: str = TEAM) -> bool:
-        return (here := self.membership(circle)).is_member and here.takes_part and not here.due
+        return (
+            (here := self.membership(circle)).is_member and here.is_participating and not here.due_for_removal
+        )
 
     def sign(self, *acts: Act, circle: str = TEAM) -> None:
         for act in acts:
@@ -206,12 +208,20 @@ class Machine:
         for circle in CIRCLES:
             for giver, taker in ((self, other), (other, self)):
                 here, log = giver.membership(circle), giver.home.logs[circle]
-                tells = here.is_member or disputed_causes(log, giver.me)
-                if tells and not here.is_removed(taker.me, taker.device) and taker.me not in here.due:
+                tells = here.is_member or disputed_removals_of(log, giver.me)
+                if (
+                    tells
+                    and not here.is_removed(taker.me, taker.device)
+                    and taker.me not in here.due_for_removal
+                ):
                     keys = here.team.readable_by(taker.me) if here.is_member else ()
                     changes, cover = log.between((), log.heads_for(taker.me)), here.make_cover()
                     taker._hear(taker.home.logs[circle], cover, changes, keys, giver.home.devices)
-            if all(a.membership(circle).counts(b.me, b.device) for a in (self, other) for b in (self, other)):
+            if all(
+                a.membership(circle).is_member_device(b.me, b.device)
+                for a in (self, other)
+                for b in (self, other)
+            ):
                 for giver, taker in ((self, other), (other, self)):
                     taker._take(
                         one
@@ -235,16 +245,16 @@ class Machine:
         author, device, circle, home = sender.author, sender.device, held.circle, self.home
         if (new := [one for one in changes if one.id not in held]) and author not in self.membership(
             circle
-        ).due:
+        ).due_for_removal:
             witness = is_witness(held, author, home.arrivals, self.now)
             log = (
                 held.extended(new)
                 if author == self.me
-                else judge(held, new, author, device, is_witness=witness).log
+                else judge_changes(held, new, author, device, is_witness=witness).log
             )
             if (author, device) not in log.lost | self.team().log.lost and log.all_seats(self.me):
                 self._extend(circle, log.changes[len(held.changes) :])
-        if self.membership(circle).counts(author, device):
+        if self.membership(circle).is_member_device(author, device):
             home.keys |= {Cid(one) for one in keys if one in home.logs[circle]}
             home.devices |= devices
 
@@ -258,13 +268,13 @@ class Machine:
 
     def follow(self) -> None:
         """Name the latest place."""
-        self.home.at, self.home.move = len(self.cloud.places) - 1, self.team().mailbox_move
+        self.home.at, self.home.move = len(self.cloud.places) - 1, self.team().last_mailbox_move
         self.home.catalogues.setdefault(self.home.at, Catalogue())
 
     @property
     def is_left(self) -> bool:
         home = self.home
-        return home.at != max(home.catalogues) or is_left(
+        return home.at != max(home.catalogues) or is_place_abandoned(
             self.team(), home.catalogue.entries.values(), home.move, self.device
         )
 
@@ -310,7 +320,7 @@ class Machine:
             waits |= self.waits
         self.waits = waits
         if not self.is_left:
-            self.home.move = self.team().mailbox_move
+            self.home.move = self.team().last_mailbox_move
 
     def _round(self) -> None:
         home = self.home
@@ -324,7 +334,7 @@ class Machine:
             self.now // HOUR_MS,
         )
         home.catalogue.changed.clear()
-        home.catalogue.note_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
+        home.catalogue.apply_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
         if not home.catalogue.changed and not self.waits and state == self._idle.get(home.at):
             return
         for entry in reading.files_to_check(self._entries(), self.device, self.now):
@@ -337,8 +347,8 @@ class Machine:
         )
         self._idle[home.at] = None if home.catalogue.changed else state
 
-    def shelf(self, circle: str = TEAM) -> Shelf:
-        return Shelf(self._local_state(circle), self.home.catalogue.entries)
+    def shelf(self, circle: str = TEAM) -> MailboxSnapshot:
+        return MailboxSnapshot(self._local_state(circle), self.home.catalogue.entries)
 
     def _entries(self) -> Iterable[CatalogueEntry]:
         return self.home.catalogue.entries.values()
@@ -349,7 +359,7 @@ class Machine:
         for person, device in home.devices:
             devices.setdefault(person, []).append(device)
         held = {
-            one.id: Holding(
+            one.id: LocalRecord(
                 one.epoch,
                 RECORD_BYTES,
                 one.author == self.me,
@@ -362,10 +372,10 @@ class Machine:
         basis = repr((len(here.team.log.changes), len(home.keys), len(self.erasures()))).encode()
         return replace(
             here,
-            held=held,
+            stored_records=held,
             devices=devices,
-            arrivals=home.arrivals,
-            basis=basis,
+            change_arrivals=home.arrivals,
+            state_hash=basis,
             is_leaving=self.has_left and circle == TEAM,
         )
 
@@ -383,7 +393,7 @@ class Machine:
         has_cover = file.cover.secret in covers or self._slot(file) is not None
         opens = (
             self._slot(file) is not None
-            if entry.kind in reading.LETTERS
+            if entry.kind in reading.LETTER_KINDS
             else has_cover and self.home.keys.issuperset(file.needs)
         )
         status, cover = FileStatus.OPEN if opens else FileStatus.LOCKED, file.cover if has_cover else None
@@ -399,9 +409,9 @@ class Machine:
     def _read_letters(self) -> bool:
         while True:
             teams = self.teams()
-            covers, basis = reading.cover_secrets(teams), reading.letter_basis(teams)
-            due = reading.unopened(self._entries(), reading.LETTERS, covers, (), self.now)
-            due += reading.letters_to_judge(self._entries(), teams, self.now)
+            covers, basis = reading.cover_secrets(teams), reading.letter_state_hash(teams)
+            due = reading.files_to_open(self._entries(), reading.LETTER_KINDS, covers, (), self.now)
+            due += reading.letters_to_reread(self._entries(), teams, self.now)
             fetched = filter(None, [self._fetch(one, covers) for one in due])
             if not (
                 letters := [Opened(entry, file.cover, file.log.changes, file) for entry, file in fetched]
@@ -422,7 +432,7 @@ class Machine:
                     for one in group:
                         self._hear(held, one.cover, one.changes, self._slot(one.file) or (), one.file.devices)
             for one in letters:
-                is_taken = reading.has_given_all(
+                is_taken = reading.is_letter_applied(
                     self.membership(one.file.log.circle), one.cover, self._slot(one.file) or ()
                 )
                 self.home.devices |= one.file.devices if is_taken else set()
@@ -436,16 +446,18 @@ class Machine:
             return False
         covers, circles = reading.cover_secrets(self.teams()), [one.id for one in self.teams()]
         kinds = (FileKind.RECEIPT, FileKind.KNOCK, FileKind.PACK)
-        self._read_packs(reading.unopened(self._entries(), kinds, covers, self.home.keys, self.now), covers)
-        has_turn, waits = self._turn.has_come(self.now), False
+        self._read_packs(
+            reading.files_to_open(self._entries(), kinds, covers, self.home.keys, self.now), covers
+        )
+        has_turn, waits = self._turn.is_due(self.now), False
         for circle in circles:
             shelf = self.shelf(circle)
             if again := reading.packs_to_retry(shelf):
                 self._read_packs(again, covers)
                 shelf = self.shelf(circle)
-            for entry in writing.mark_void(shelf):
+            for entry in writing.update_void_times(shelf):
                 self.home.catalogue.put(entry)
-            if shelf.here.is_member and self.me in shelf.here.team.admins:
+            if shelf.local_state.is_member and self.me in shelf.local_state.team.admins:
                 self._administer(shelf)
         if self.is_left:
             self.write_letters(self.shelf())
@@ -454,8 +466,11 @@ class Machine:
             return False
         for shelf in map(self.shelf, circles):
             waits |= self._write(shelf, has_turn=has_turn)
-        self._turn.follow(
-            self.now, waits=waits, members=len(self.team().people), random=self.cloud.chance.random()
+        self._turn.schedule(
+            self.now,
+            has_deferred_work=waits,
+            members=len(self.team().people),
+            random=self.cloud.chance.random(),
         )
         return waits
 
@@ -463,20 +478,20 @@ class Machine:
         for entry, file in filter(None, [self._fetch(one, covers) for one in entries]):
             if file.kind is FileKind.PACK:
                 here = self._local_state(file.log.circle)
-                if reading.may_take(here, file.cover):
+                if reading.may_store_pack(here, file.cover):
                     self._take(file.records)
                 erasures = self.erasures()
                 erased = {one.id: erasures[one.id] for one in file.records if one.id in erasures}
                 parts = tuple(name for one in file.records if one.id in erased for name in one.parts or ())
-                basis = reading.pack_basis(
+                basis = reading.pack_state_hash(
                     here, file.cover, [one.id for one in file.records if one.id not in self.home.records]
                 )
                 contents = replace(_contents(file), erased=erased, erased_parts=parts)
                 self.home.catalogue.put(replace(entry, contents=contents, basis=basis))
 
-    def _administer(self, shelf: Shelf) -> None:
+    def _administer(self, shelf: MailboxSnapshot) -> None:
         circle = shelf.log.circle
-        for _, guest, _ in receipts.open_knocks(shelf):
+        for _, guest, _ in receipts.unanswered_knocks(shelf):
             team = self.team()
             if guest.secret in team.open_links(0) and guest.author not in team.people | (
                 team.former - team.never_seated
@@ -484,16 +499,18 @@ class Machine:
                 self.sign(Add(guest.author))
             if guest.author in self.team().people:
                 self.home.devices |= {(guest.author, guest.device)}
-        self.sign(*(Remove(one, asked=True) for one in receipts.leavers(shelf)), circle=circle)
-        self.sign(*map(Remove, sorted(removals_by(self.me, self.team(circle), self.team()))), circle=circle)
+        self.sign(*(Remove(one, asked=True) for one in receipts.leavers_to_remove(shelf)), circle=circle)
+        self.sign(
+            *map(Remove, sorted(people_to_remove(self.me, self.team(circle), self.team()))), circle=circle
+        )
         self.ensure_key(circle)
 
-    def _write(self, shelf: Shelf, *, has_turn: bool) -> bool:
-        here, log, catalogue = shelf.here, shelf.log, self.home.catalogue
+    def _write(self, shelf: MailboxSnapshot, *, has_turn: bool) -> bool:
+        here, log, catalogue = shelf.local_state, shelf.log, self.home.catalogue
         for name in writing.plan_deletions(shelf):
             self._request(name, is_put=False)
             catalogue.forget(name)
-        shelf = Shelf(here, catalogue.entries) if catalogue.changed else shelf
+        shelf = MailboxSnapshot(here, catalogue.entries) if catalogue.changed else shelf
         self.write_letters(shelf)
         posting = writing.plan_posting(shelf, has_turn=has_turn, limit=self._limit.pack_bytes)
         for plan in posting.packs:
@@ -515,24 +532,24 @@ class Machine:
                 log,
                 needs=needs,
                 records=records,
-                gone=plan.gone,
+                gone=plan.erasures,
             )
-        shelf = Shelf(here, catalogue.entries) if posting.packs else shelf
+        shelf = MailboxSnapshot(here, catalogue.entries) if posting.packs else shelf
         if receipt := receipts.plan_receipt(shelf):
             self.put(FileKind.RECEIPT, receipt[0], log, message=receipt[1])
         self._fetch_parts(shelf)
-        for name in [name for one in posting.parts for name in here.held[one].parts or ()]:
+        for name in [name for one in posting.parts for name in here.stored_records[one].parts or ()]:
             if shelf.needs_part(name):
                 self.put(FileKind.PART, here.make_cover(), log, name)
         self.delivered |= receipts.delivered_records(shelf)
-        self.marked.update(self.home.records[one] for one in receipts.stored_records(shelf))
-        return posting.waits
+        self.marked.update(self.home.records[one] for one in receipts.own_posted_records(shelf))
+        return posting.has_deferred_work
 
-    def _fetch_parts(self, shelf: Shelf) -> None:
-        held = shelf.here.held
+    def _fetch_parts(self, shelf: MailboxSnapshot) -> None:
+        held = shelf.local_state.stored_records
         self.home.parts |= {name for one in reading.parts_to_fetch(shelf) for name in held[one].parts or ()}
 
-    def write_letters(self, shelf: Shelf) -> None:
+    def write_letters(self, shelf: MailboxSnapshot) -> None:
         for plan in (writing.plan_move_notices if self.is_left else writing.plan_letters)(shelf):
             log = shelf.log
             if plan.kind is FileKind.NOTICE:
@@ -540,9 +557,9 @@ class Machine:
             self.put(plan.kind, plan.cover, log, slots=plan.keys, devices=self.home.devices)
 
 
-def _contents(file: File) -> Contents:
+def _contents(file: File) -> PackContents:
     return (
-        Contents(file.needs[0], frozenset(one.id for one in file.records), gone=file.gone)
+        PackContents(file.needs[0], frozenset(one.id for one in file.records), named_erasures=file.gone)
         if file.needs
-        else Contents()
+        else PackContents()
     )

@@ -33,9 +33,9 @@ EDITS = st.lists(
 
 def open_body(kind: FileKind, data: bytes) -> list[bytes]:
     envelope = SealedFile(kind, data)
-    cover = envelope.open_cover(envelope.lock.cover_secret([v.COVER.secret, v.LINK_COVER.secret]) or b"")
+    cover = envelope.open_cover(envelope.lock.find_cover_secret([v.COVER.secret, v.LINK_COVER.secret]) or b"")
     return envelope.open_body(
-        cover, envelope.lock.body_secrets(SECRETS) or (), envelope.open_slot([v.ANNA.key])
+        cover, envelope.lock.find_body_secrets(SECRETS) or (), envelope.open_slot([v.ANNA.key])
     )
 
 
@@ -116,7 +116,7 @@ def test_the_last_act_of_an_admin_counts_and_a_malformed_one_is_a_merge() -> Non
     by_member, by_admin = (
         v.LOG.signed(SetMailbox(""), author=one.author, key=one.device, time=0) for one in (v.BRUNO, v.ANNA)
     )
-    assert Team(by_member, {}).mailbox and Team(by_admin, {}).mailbox == ""
+    assert Team(by_member, {}).mailbox_hint and Team(by_admin, {}).mailbox_hint == ""
     fields = {"act": "mailbox", "hint": "x" * 201, "seat": CidLink(v.COVER.secret)}
     assert read_change(v.ANNA.record("change", Unknown(), audience=v.CIRCLE, extra=fields)).act == Merge()
 

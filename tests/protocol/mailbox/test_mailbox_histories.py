@@ -15,7 +15,7 @@ from tests.protocol.mailbox.machines import TEAM
 
 @pytest.fixture(autouse=True)
 def frequent_merges(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(writing, "MERGED", 4)
+    monkeypatch.setattr(writing, "PACKS_PER_MERGE", 4)
 
 
 @pytest.mark.parametrize(

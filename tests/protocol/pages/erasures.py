@@ -10,11 +10,11 @@ from itertools import permutations
 from random import Random
 from typing import Any
 
-from pkn_protocol.live.drafts import Content, merge_draft
+from pkn_protocol.live.drafts import DraftContent, merge_draft
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, is_deleted_by_end, next_level, plan_drops
 from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.pages.missed import find_missed_edits
-from pkn_protocol.pages.rules import after_version, item_state, level_after
+from pkn_protocol.pages.rules import compute_item_state, inherited_erasure_level, state_after_version
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import Cid, DeviceId
@@ -39,8 +39,8 @@ def _edits_in(*texts: str | None) -> set[str]:
 
 @dataclass
 class _Draft:
-    start: Content | None
-    present: Content
+    start: DraftContent | None
+    present: DraftContent
     late: tuple[Cid, ...]
 
 
@@ -63,7 +63,7 @@ class Machine(Member):
 
     @property
     def shown(self) -> list[str]:
-        return [self.text or "", *(self.texts.get(cid, "") for cid in self.state.wording.beside)]
+        return [self.text or "", *(self.texts.get(cid, "") for cid in self.state.text_merge.unmerged)]
 
     def receive(self, records: Iterable[Record], texts: dict[Cid, str]) -> None:
         self.take(records, texts, None)
@@ -86,25 +86,25 @@ class Machine(Member):
         self.has_ended = self.state.ended is not None
 
     def make_drafts(self) -> int:
-        if not self.state.late:
+        if not self.state.late_versions:
             return 0
         history, before = VersionHistory(self.saved.values(), self.drops), len(self.drafts)
         seen, device = history.upto(self.state.heads), DeviceId(person(self.name + self.device).device.public)
-        for edit in find_missed_edits(history, self.state.late, seen, self.author, device):
+        for edit in find_missed_edits(history, self.state.late_versions, seen, self.author, device):
             if edit.head not in self.drafted:
                 self.drafted.update(edit.versions)
-                present = Content(text=self.texts[edit.head])
+                present = DraftContent(text=self.texts[edit.head])
                 self.drafts.append(_Draft(self._merge(history, edit.bases), present, edit.versions))
         return len(self.drafts) - before
 
-    def _merge(self, history: VersionHistory, bases: Sequence[Cid]) -> Content | None:
+    def _merge(self, history: VersionHistory, bases: Sequence[Cid]) -> DraftContent | None:
         if not bases or not self.saved_texts.keys() >= set(bases):
             return None
-        wording = history.wording(bases, bases[0], lambda version: version.id in self.saved_texts)
+        wording = history.merge_heads(bases, bases[0], lambda version: version.id in self.saved_texts)
         return (
             None
-            if wording.beside
-            else Content(text=run_merge(wording.plan, self.saved_texts.get).merged.text)
+            if wording.unmerged
+            else DraftContent(text=run_merge(wording.plan, self.saved_texts.get).merged.text)
         )
 
     def _as_read(self, record: Record) -> Record:
@@ -208,10 +208,10 @@ class ErasureHistory:
         )
         replaces = replaced_by([StoredRecord(0, version, 0, False, True, b"") for version in older], bases)
         if not (marks or machine.is_on_04):
-            marks = {"cleaned": level_after(replaces, held.values(), machine.known) or None}
+            marks = {"cleaned": inherited_erasure_level(replaces, held.values(), machine.known) or None}
         body = with_lasting(Item("Router", payload=payload_of(text), **marks), state, self.now)
         version = self._write(machine, "page", body, text, replaces=replaces)
-        assert after_version(state, version, held, machine.known) in (None, machine.state), (
+        assert state_after_version(state, version, held, machine.known) in (None, machine.state), (
             "the short way differs"
         )
         machine.make_drafts()
@@ -233,7 +233,7 @@ class ErasureHistory:
         self.unpasted = []
         self.edits.add(word)
         self.seen["copied secret"] += bool(copied)
-        self._version(machine, "\n".join([*lines, ""]), machine.state.wording.merged)
+        self._version(machine, "\n".join([*lines, ""]), machine.state.text_merge.merged)
         return True
 
     def _tidy(self, machine: Machine) -> bool:
@@ -241,9 +241,9 @@ class ErasureHistory:
         own = [
             one
             for one in machine.versions
-            if one.author == machine.author and one.id not in (*state.heads, *state.late)
+            if one.author == machine.author and one.id not in (*state.heads, *state.late_versions)
         ]
-        if not own or state.readable != state.heads or len(state.heads) > 1:
+        if not own or state.readable_versions != state.heads or len(state.heads) > 1:
             return False
         is_own = machine.held[state.heads[0]].author == machine.author
         about = state.heads[0] if is_own else self._version(machine, machine.text or "", state.heads)
@@ -253,14 +253,14 @@ class ErasureHistory:
     def _erase(self, machine: Machine) -> bool:
         state, secret = machine.state, next(iter(self.secrets), "none")
         named = [version for version in machine.versions if secret in machine.texts.get(version.id, "")]
-        if machine.author != ADMIN or set(state.late).issuperset(version.id for version in named):
+        if machine.author != ADMIN or set(state.late_versions).issuperset(version.id for version in named):
             return False
         level = next_level(state, self.now + machine.clock_offset)
-        beside = [cid for cid in state.wording.beside if secret in machine.texts.get(cid, "")]
+        beside = [cid for cid in state.text_merge.unmerged if secret in machine.texts.get(cid, "")]
         texts = (machine.text or "", *(machine.texts[cid] for cid in beside))
         lines = dict.fromkeys(line for text in texts for line in text.replace(secret, GAP).splitlines())
         about = self._version(
-            machine, "\n".join([*lines, ""]), (*state.wording.merged, *beside), cleaned=level
+            machine, "\n".join([*lines, ""]), (*state.text_merge.merged, *beside), cleaned=level
         )
         self._drop(machine, plan_drops(state, named, about, cleaned=level))
         self.erased.append(self.secrets.pop(0))
@@ -278,10 +278,10 @@ class ErasureHistory:
     def _finish(self, machine: Machine) -> bool:
         """Press Done on a draft, without reading it."""
         state = machine.state
-        if not machine.drafts or state.cleaned > state.level or state.readable != state.heads:
+        if not machine.drafts or state.max_level > state.level or state.readable_versions != state.heads:
             return False
-        draft, now = machine.drafts.pop(), Content(text=machine.text or "")
-        text = merge_draft(draft.start, draft.present, now, has_risen=True).text
+        draft, now = machine.drafts.pop(), DraftContent(text=machine.text or "")
+        text = merge_draft(draft.start, draft.present, now, has_new_erasure=True).text
         if any(secret in text and secret not in now.text for secret in self.erased):
             # No record names the words, so only the draft's start can show them. The writer takes them out.
             assert not (
@@ -292,8 +292,8 @@ class ErasureHistory:
             )
             self.seen["limit: a draft has words that its start lacks"] = 1
             text = re.sub("|".join(self.erased), GAP, text)
-        self._version(machine, text, state.wording.merged)
-        late = [machine.held[cid] for cid in draft.late if cid in machine.state.late]
+        self._version(machine, text, state.text_merge.merged)
+        late = [machine.held[cid] for cid in draft.late if cid in machine.state.late_versions]
         self._drop(machine, plan_drops(machine.state, late, None))
         return True
 
@@ -308,7 +308,7 @@ class ErasureHistory:
             before, machine.is_on_04 = machine.shown, False
             machine.receive([], {})
             machine.make_drafts()
-            assert machine.shown == before or machine.state.late or machine.state.ended, (
+            assert machine.shown == before or machine.state.late_versions or machine.state.ended, (
                 "upgrading changes a text"
             )
             self.seen["upgrade"] += 1
@@ -318,10 +318,12 @@ class ErasureHistory:
         for machine in self.machines:
             assert machine.since or machine.state == state, "machines differ"
         shuffled = self.random.sample(list(admin.held.values()), len(admin.held))
-        assert item_state(state.item, shuffled, admin.known)[0] == state, "the order of records matters"
+        assert compute_item_state(state.item, shuffled, admin.known)[0] == state, (
+            "the order of records matters"
+        )
         assert admin.text, "the page has no text"
         assert bool(state.ended) == bool(self.seen["end"]), "an ended page has returned"
-        assert self.erased or not state.late, "tidying has made a version late"
+        assert self.erased or not state.late_versions, "tidying has made a version late"
         if state.ended:
             assert set(admin.texts.values()) == {PLACEHOLDER_TEXT}
         if any(secret in text for secret in self.erased for text in admin.shown):
@@ -330,5 +332,5 @@ class ErasureHistory:
                 "limit: release 0.4 brought words back" if self.has_old else "limit: an erasure needs redoing"
             ] = 1
         drafts = (draft.present.text for machine in self.machines for draft in machine.drafts)
-        there = _edits_in(*admin.shown, *map(admin.texts.get, state.late), *drafts)
+        there = _edits_in(*admin.shown, *map(admin.texts.get, state.late_versions), *drafts)
         assert self.edits <= there.union(*(machine.kept for machine in self.machines)), "an edit is lost"

@@ -10,13 +10,13 @@ from random import Random
 from typing import Any
 
 from pkn_protocol.pages.history import VersionHistory
-from pkn_protocol.pages.rules import after_version
+from pkn_protocol.pages.rules import state_after_version
 from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Body, Item, Record, Unknown
 from pkn_protocol.records.places import Placement, placement_fields, read_placement
-from pkn_protocol.text.ancestry import versions_in
+from pkn_protocol.text.ancestry import versions_in_plan
 from pkn_protocol.text.merge import count_conflicts
 from pknd.library.publishing.next_version import time_after, with_lasting
 from pknd.library.versions.successors import replaced_by
@@ -125,12 +125,12 @@ class Life:
         replaces = replaces[: max(self.most_links, len(bases))]
         others = [member.held[cid].time for cid in state.heads if cid not in replaces]
         time = time_after(self.now + member.clock_offset, [*others, state.position.time])
-        body = Item(state.wording.title, payload=payload_of(text, self.kind), path=path or state.path)
+        body = Item(state.text_merge.title, payload=payload_of(text, self.kind), path=path or state.path)
         body = body if member.is_old else with_lasting(body, state, time)
         current = dict(member.held)
         record = self._write(member, self.kind, body, text, time=time, replaces=replaces)
         if not member.is_old:
-            assert after_version(state, record, current, known) in (None, member.state), (
+            assert state_after_version(state, record, current, known) in (None, member.state), (
                 "the short way differs"
             )
         return record
@@ -148,9 +148,9 @@ class Life:
         at, cut = random.randint(0, len(lines)), random.random() < 0.3
         self.removed.update(lines[at : at + cut])
         lines[at : at + cut] = [line]
-        self.written[line] = self._version(member, "\n".join([*lines, ""]), member.state.wording.merged).id
+        self.written[line] = self._version(member, "\n".join([*lines, ""]), member.state.text_merge.merged).id
         self.seen["edit without the past"] += member.since > 0
-        self.seen["edit while a text is missing"] += bool(member.state.wording.awaited)
+        self.seen["edit while a text is missing"] += bool(member.state.text_merge.awaited)
         return True
 
     def _intrude(self, member: Member) -> bool:
@@ -172,7 +172,7 @@ class Life:
         before, number = member.state.position, len(self.log)
         if member.is_old:
             path, rank = f"/folder {number}", None
-            move = self._version(member, member.text or "", member.state.wording.merged, path)
+            move = self._version(member, member.text or "", member.state.text_merge.merged, path)
         else:
             path, rank = self.random.choice([before.path or "/", f"/folder {number}"]), f"{number}i"
             move = self._place(member, Placement(path=path, rank=rank))
@@ -195,9 +195,9 @@ class Life:
     def _drop(self, member: Member) -> bool:
         """Drop the member's own old versions."""
         heads = member.state.heads
-        past = VersionHistory(member.versions).before(heads)
+        past = VersionHistory(member.versions).ancestors_of(heads)
         own = [one for one in member.versions if one.author == member.author and one.id in past]
-        if not own or heads != member.state.wording.merged or len(heads) > 1 or not self._may_edit(member):
+        if not own or heads != member.state.text_merge.merged or len(heads) > 1 or not self._may_edit(member):
             return False
         is_own = member.held[heads[0]].author == member.author
         self._write_drops(
@@ -208,9 +208,9 @@ class Life:
     def _erase(self, member: Member) -> bool:
         """Write a clean version over all heads, and drop each version that has a secret."""
         secrets = {line for line in lines_in(*member.texts.values()) if line.startswith("secret")}
-        if member.author != ADMIN or not secrets or member.state.wording.awaited:
+        if member.author != ADMIN or not secrets or member.state.text_merge.awaited:
             return False
-        texts = [member.text or "", *(member.texts.get(cid) for cid in member.state.wording.beside)]
+        texts = [member.text or "", *(member.texts.get(cid) for cid in member.state.text_merge.unmerged)]
         if None in texts:
             return False
         lines = dict.fromkeys(line for text in texts for line in (text or "").splitlines())
@@ -241,8 +241,10 @@ class Life:
 
     def _join(self, member: Member) -> bool:
         state, since = member.state, self.members[-1].since
-        merged, readable = state.wording.merged, {one.id for one in self.log[since:]}
-        is_needed = readable.intersection(merged) and not readable.issuperset(versions_in(state.wording.plan))
+        merged, readable = state.text_merge.merged, {one.id for one in self.log[since:]}
+        is_needed = readable.intersection(merged) and not readable.issuperset(
+            versions_in_plan(state.text_merge.plan)
+        )
         if not is_needed or member.is_old or state.is_trashed or not set(merged) <= set(state.heads):
             return False
         if len({member.texts[cid] for cid in merged}) < 2:
@@ -253,7 +255,7 @@ class Life:
         return True
 
     def _check_doubles(self, member: Member) -> None:
-        texts = [member.text, *map(member.texts.get, member.state.wording.merged)]
+        texts = [member.text, *map(member.texts.get, member.state.text_merge.merged)]
         is_doubled, *were_doubled = (len(set(lines)) < len(lines) for lines in map(lines_in, texts))
         if is_doubled and not (member.is_old or any(were_doubled) or count_conflicts(member.text or "")):
             assert member.since, "a line is doubled"
@@ -270,7 +272,7 @@ class Life:
         late, state = self.members[-1], admin.state
         if late.since and late.text is not None and set(late.state.heads) & set(state.heads):
             assert late.state.owner in (None, state.owner), "a member without the past sees another owner"
-            is_joined = not (state.wording.beside or state.is_trashed)
+            is_joined = not (state.text_merge.unmerged or state.is_trashed)
             self.seen["limit: another text without the past"] += is_joined and late.text != admin.text
 
     def _shuffled(self, records: Iterable[Record]) -> list[Record]:
@@ -284,7 +286,7 @@ class Life:
 
     def _check_lines(self, admin: Member) -> None:
         state, text = admin.state, admin.text or ""
-        there = set(lines_in(text, *map(admin.texts.get, state.wording.beside)))
+        there = set(lines_in(text, *map(admin.texts.get, state.text_merge.unmerged)))
         self._check_doubles(admin)
         assert not any(line.startswith("intruder") for line in there), "a version without right counts"
         due = {line for line, cid in self.written.items() if self._counts_at(admin, cid)}
@@ -297,13 +299,13 @@ class Life:
             if secret in lines_in(text):
                 assert holders - self.seen_by_eraser[secret], "erased words are back without a late version"
                 self.seen["limit: a late version brought erased words back"] = 1
-        if state.wording.beside and self.kind != "file":
+        if state.text_merge.unmerged and self.kind != "file":
             assert self.leaver or any(one.kind == "drop" for one in self.log), (
                 "a head is beside without cause"
             )
             self.seen["ends with a head beside"] += 1
         truth = VersionHistory(one for one in self.log if one.is_item)
-        assert truth.upto(state.wording.merged) >= self.clean_versions, "the text has missed an erasure"
+        assert truth.upto(state.text_merge.merged) >= self.clean_versions, "the text has missed an erasure"
         if len(truth.newest(state.heads)) < len(state.heads):
             assert self.has_old or self.leaver, "a replaced version is a head again"
             self.seen["limit: a replaced version is a head again"] += 1

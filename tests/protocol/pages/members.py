@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
 
-from pkn_protocol.pages.history import body_of, merged_type
-from pkn_protocol.pages.rights import Knowledge
-from pkn_protocol.pages.rules import item_state
+from pkn_protocol.pages.history import body_of, mergeable_type
+from pkn_protocol.pages.rights import ItemContext
+from pkn_protocol.pages.rules import compute_item_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, raw_cid
 from pkn_protocol.records.model import Payload, Record
@@ -61,13 +61,13 @@ class Member:
         return [one for one in self.held.values() if one.is_item]
 
     @property
-    def known(self) -> Knowledge:
-        return Knowledge(
+    def known(self) -> ItemContext:
+        return ItemContext(
             self.author,
             self.first_author,
             lambda _: False,
             lambda record: record.author == ADMIN and not self.is_old,
-            lambda record: record.id in self.texts or merged_type(record) is None,
+            lambda record: record.id in self.texts or mergeable_type(record) is None,
         )
 
     @property
@@ -75,12 +75,12 @@ class Member:
         if self._state is None:
             records = [self._as_read(one) for one in self.held.values() if one.is_item or not self.is_old]
             item = records[0].item_id if records else raw_cid(b"")
-            self._state, _ = item_state(item, records, self.known)
+            self._state, _ = compute_item_state(item, records, self.known)
         return self._state
 
     @property
     def text(self) -> str | None:
-        wording = self.state.wording
+        wording = self.state.text_merge
         is_there = wording.plan and all(cid in self.texts for cid in wording.merged)
         return run_merge(wording.plan, self.texts.get).merged.text if is_there else None
 
@@ -92,7 +92,7 @@ class Member:
             state.owner,
             state.kind,
             state.heads,
-            state.wording,
+            state.text_merge,
             state.position,
             state.is_trashed,
             self.text,

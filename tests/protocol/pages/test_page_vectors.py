@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_protocol.pages.rights import Knowledge
-from pkn_protocol.pages.rules import item_state
-from pkn_protocol.records.batches import BATCH, batch_of
+from pkn_protocol.pages.rights import ItemContext
+from pkn_protocol.pages.rules import compute_item_state
+from pkn_protocol.records.batches import BATCH_FIELD, batch_of
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.codec import decode_record, verify_record
 from pkn_protocol.records.drops import read_drop
@@ -45,7 +45,7 @@ def field_of(record: Record, name: str) -> object:
         return read_seen(record)
     if record.kind == "place":
         return getattr(read_placement(record), name)
-    if name == BATCH:
+    if name == BATCH_FIELD:
         return batch_of(record)
     value = getattr(record.body if record.is_item else read_drop(record), name)
     return None if value is False or value == () else value
@@ -58,27 +58,27 @@ def test_the_file_is_up_to_date() -> None:
 @pytest.mark.parametrize("vector", VECTORS["states"], ids=lambda one: one["name"])
 def test_records_give_their_state(vector: dict[str, Any]) -> None:
     records, texts = [decode_record(bytes.fromhex(one)) for one in vector["blocks"]], vector["texts"]
-    known = Knowledge(
+    known = ItemContext(
         None,
         None,
         lambda _: False,
         lambda record: record.author.hex() == VECTORS["admin"],
         lambda record: cid_text(record.id) in texts,
     )
-    state, _ = item_state(records[0].item_id, reversed(records), known)
+    state, _ = compute_item_state(records[0].item_id, reversed(records), known)
     found = {
         "owner": state.owner and state.owner.hex(),
         "heads": list(map(cid_text, state.heads)),
-        "merged": list(map(cid_text, state.wording.merged)),
-        "beside": list(map(cid_text, state.wording.beside)),
-        "text": run_merge(state.wording.plan, lambda cid: texts.get(cid_text(cid))).merged.text,
-        "title": state.wording.title,
-        "tags": list(state.wording.tags),
+        "merged": list(map(cid_text, state.text_merge.merged)),
+        "beside": list(map(cid_text, state.text_merge.unmerged)),
+        "text": run_merge(state.text_merge.plan, lambda cid: texts.get(cid_text(cid))).merged.text,
+        "title": state.text_merge.title,
+        "tags": list(state.text_merge.tags),
         "path": state.path,
         "rank": state.position.rank,
         "trashed": state.is_trashed,
         "level": state.level,
-        "late": list(map(cid_text, state.late)),
+        "late": list(map(cid_text, state.late_versions)),
         "ended": state.ended,
     }
     assert found == {name: vector[name] for name in found}
@@ -105,5 +105,5 @@ def test_no_value_of_a_field_breaks_a_record_or_its_state(value: Value) -> None:
     for record, (_, name) in zip(records, _KINDS_AND_FIELDS, strict=True):
         assert record.understood
         assert field_of(record, name) is not None or record.extra[name] == value
-    known = Knowledge(None, None, lambda _: True, lambda _: True, lambda _: True)
-    assert item_state(records[0].item_id, records, known)[0].heads
+    known = ItemContext(None, None, lambda _: True, lambda _: True, lambda _: True)
+    assert compute_item_state(records[0].item_id, records, known)[0].heads

@@ -13,12 +13,12 @@ from pkn_protocol.records.recognised import (
     SCAN,
     SPEECH,
     Paragraph,
-    Recognised,
     RecognisedPart,
-    counting,
-    fitting,
-    one_line,
+    RecognisedText,
+    collapse_whitespace,
     read_part,
+    resolve_parts,
+    split_to_fit,
     write_part,
 )
 from tests.support.people import Person
@@ -27,8 +27,8 @@ VECTORS = json.loads((Path(__file__).parents[2] / "vectors" / "recognised.json")
 FILM, ANNA = decode_record(bytes.fromhex(VECTORS["version"])), Person("Anna")
 
 
-def counted(records) -> Recognised:
-    return counting((record.time, part) for record in records if (part := read_part(record)))
+def counted(records) -> RecognisedText:
+    return resolve_parts((record.time, part) for record in records if (part := read_part(record)))
 
 
 def test_vectors_in_both_orders() -> None:
@@ -39,13 +39,15 @@ def test_vectors_in_both_orders() -> None:
             assert found == (case["paragraphs"], case["complete"]), case["name"]
 
 
-_TEXTS = st.builds(lambda text, times: one_line(text * times), st.text(max_size=9), st.integers(1, 80))
+_TEXTS = st.builds(
+    lambda text, times: collapse_whitespace(text * times), st.text(max_size=9), st.integers(1, 80)
+)
 
 
 @given(st.dictionaries(st.integers(0, 9999), _TEXTS | st.just("*" * 3000), max_size=30))
 def test_any_words_come_back_from_valid_records(said: dict[int, str]) -> None:
     whole = RecognisedPart(0, 10_000, tuple(Paragraph(*one) for one in sorted(said.items())), is_last=True)
-    written = (write_part(FILM, part) for part in fitting(whole, SPEECH))
+    written = (write_part(FILM, part) for part in split_to_fit(whole, SPEECH))
     words = counted(ANNA.record("comment", body, item=FILM.id, extra=extra) for body, extra in written)
     assert words.paragraphs == [one for one in whole.paragraphs if one.text]
     assert words.is_complete and words.end == 10_000
@@ -62,7 +64,7 @@ def test_any_fields_give_a_sound_part_or_none(fields) -> None:
 
 
 def test_scanned_words_stand_on_their_pages() -> None:
-    words = Recognised(
+    words = RecognisedText(
         (RecognisedPart(0, 5000, (Paragraph(2000, "Two"), Paragraph(4000, "Four"), Paragraph(4001, "End"))),)
     )
-    assert words.joined(SCAN, "One\n\n\f\fThree") == "One\n\n\fTwo\n\n\fThree\n\n\fFour\n\nEnd"
+    assert words.to_text(SCAN, "One\n\n\f\fThree") == "One\n\n\fTwo\n\n\fThree\n\n\fFour\n\nEnd"

@@ -143,7 +143,7 @@ def test_a_circle_is_forked_when_its_last_roster_misses_a_change() -> None:
     [alone], [both] = named_circles([second]).values(), named_circles([first, second]).values()
     assert (set(alone.members), alone.is_forked) == ({BEN}, False)
     assert (set(both.members), both.is_forked) == ({ANN, BEN}, True)
-    assert both.has_ended(both.last.tag) and not alone.has_ended(alone.last.tag)
+    assert both.has_epoch_ended(both.last.tag) and not alone.has_epoch_ended(alone.last.tag)
 
 
 @pytest.mark.parametrize(

@@ -44,7 +44,7 @@ def peer(
 ) -> PeerCandidate:
     author = AuthorId(number.to_bytes(32, "little"))
     return PeerCandidate(
-        device(number), author, distance, promise, unknown, rtt_ms, silences, confirms, beyond=beyond
+        device(number), author, distance, promise, unknown, rtt_ms, silences, confirms, knows_others=beyond
     )
 
 

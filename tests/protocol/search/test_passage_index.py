@@ -26,7 +26,7 @@ def test_each_phrase_of_a_text_is_in_the_passages_that_its_hashes_name() -> None
     chance = random.Random(1)
     for _ in range(8):
         text = "".join(word + chance.choice(GAPS) for word in chance.choices(WORDS.split(), k=120))
-        index, *_ = index_passages(text, read_stems(text, "en"), "en", title="", excerpt="", seen=str)
+        index, *_ = index_passages(text, read_stems(text, "en"), "en", title="", excerpt="", strip_markup=str)
         starts = index.unpack()
         assert starts.tokens[-1] == len(text.split())
         for words in (plain_words(text), normal_words(text)):

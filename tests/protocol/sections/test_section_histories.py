@@ -12,9 +12,9 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.teams.changes import Act, Add, Follows, Key, Remove
-from pkn_protocol.teams.disputes import judge
+from pkn_protocol.teams.disputes import judge_changes
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.sections import due_people, removals_by
+from pkn_protocol.teams.sections import people_due_for_removal, people_to_remove
 from pkn_protocol.teams.team import Team
 from tests.support.sizes import sizes
 
@@ -33,7 +33,7 @@ class Machine:
 
     @property
     def due(self) -> frozenset[AuthorId]:
-        return due_people(self.circles[SECTION], self.circles[TEAM])
+        return people_due_for_removal(self.circles[SECTION], self.circles[TEAM])
 
     def sign(self, circle: str, *acts: Act) -> None:
         log, keys = self.circles[circle].log, dict(self.circles[circle].epochs)
@@ -52,7 +52,7 @@ class Machine:
         else:
             changes = theirs.log.between(held.log.heads, theirs.log.heads_for(self.person))
             device = DeviceId(sender.signer.public)
-            log = judge(held.log, changes, sender.person, device, is_witness=True).log
+            log = judge_changes(held.log, changes, sender.person, device, is_witness=True).log
             tags = theirs.readable_by(self.person) if log.seats(sender.person) else []
         keys = {**held.epochs, **{tag: Cid(tag) for tag in tags if tag in log}}
         if log is not held.log or keys != held.epochs:
@@ -108,7 +108,7 @@ class History:
         return at.person not in self.out and peer.person in at.due
 
     def keep_up(self, at: Machine) -> None:
-        if people := removals_by(at.person, at.circles[SECTION], at.circles[TEAM]):
+        if people := people_to_remove(at.person, at.circles[SECTION], at.circles[TEAM]):
             at.sign(SECTION, *map(Remove, sorted(people)))
             self.seen["repeated"] += 1
 

@@ -115,7 +115,7 @@ def batches(*parts: list[bytes]) -> list[int]:
     while (batch := waiting.next_batch(1, only_ordered=False)) is not None:
         sizes.append(len(batch))
         waiting.stored(1)
-    assert waiting.count == 0
+    assert waiting.unstored_count == 0
     return sizes
 
 

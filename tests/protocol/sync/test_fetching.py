@@ -116,11 +116,11 @@ def test_what_one_connection_fetches_another_does_not_until_it_fails_or_takes_to
     other.lacking(lacking, AUTHORS.get, DISTANCES)
     assert one.next_fetch(1, NOW, 100) is not None
     assert other.next_fetch(1, NOW, 100) is None
-    assert other.passed_over
+    assert other.left_to_other_peer
     assert one.overdue(NOW + PATIENCE_MS - 1) == []
     assert one.overdue(NOW + PATIENCE_MS) == [1]
     assert one.failed(1)
-    assert one.passed_over
+    assert one.left_to_other_peer
     other.lacking(lacking, AUTHORS.get, DISTANCES)
     fetch = other.next_fetch(2, NOW, 100)
     assert fetch is not None
@@ -205,7 +205,7 @@ def test_what_came_another_way_meanwhile_is_not_fetched() -> None:
     assert fetch is not None
     assert names_in(fetch) == [(by[:8], short_id(cid)) for cid in ids[4:]]
     # Nothing is left to others, so that no further comparison is needed.
-    assert not fetching.passed_over
+    assert not fetching.left_to_other_peer
     assert not claims.has_come((by, short_id(ids[0])), NOW + 120_000)
 
 
@@ -219,8 +219,8 @@ def test_what_a_neighbour_was_asked_for_by_its_announced_id_is_not_fetched_meanw
     fetch = fetching.next_fetch(1, NOW, 100)
     assert fetch is not None
     assert [short for _, short in names_in(fetch)] == [lacking.ids[0], lacking.ids[2]]
-    assert fetching.was_asked
-    assert not fetching.passed_over
+    assert fetching.left_to_graft
+    assert not fetching.left_to_other_peer
     # It did not come, and the next comparison finds it lacking still.
     fetching.replied(1, 2, NOW, more=False)
     fetching.lacking([LackingRow(b"", lacking.author, 650, (asked,))], AUTHORS.get, DISTANCES)
@@ -247,6 +247,6 @@ def test_what_came_is_counted_though_nothing_is_lacking_any_more() -> None:
     assert fetching.next_fetch(1, NOW, 100) is not None
     fetching.replied(1, 3, NOW, more=False)
     assert fetching.idle
-    assert fetching.came == 3
+    assert fetching.received_since_comparison == 3
     fetching.lacking([], AUTHORS.get, DISTANCES)
-    assert fetching.came == 0
+    assert fetching.received_since_comparison == 0

@@ -28,7 +28,7 @@ def test_a_circle_of_one_is_proven_between_its_two_people_and_not_shown_to_other
     assert len(shown.proofs) == 2
     ben.shown(shown)
     assert ben.verify(CIRCLES)
-    assert ben.proven == CIRCLES.keys()
+    assert ben.proven_scopes == CIRCLES.keys()
     to_cat = meeting(CAT, outbound=True)
     before = to_cat.proofs({SHARED.tag: CIRCLES[SHARED.tag]})
     assert before is not None

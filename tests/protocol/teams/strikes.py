@@ -61,8 +61,8 @@ class Machine:
         return (
             not self.is_honest
             or self.me in self.team.people
-            or disputes.void_host(self.log, other.me) == self.me
-            or disputes.must_tell(self.log, self.me, self.arrivals, self.history.now)
+            or disputes.find_removed_inviter(self.log, other.me) == self.me
+            or disputes.must_notify_members(self.log, self.me, self.arrivals, self.history.now)
         )
 
     def tell(self, other: Machine) -> None:
@@ -76,7 +76,7 @@ class Machine:
             other.store(other.log.extended(one for one in changes if one.id not in other.forgotten))
         elif other.is_honest:
             is_witness = disputes.is_witness(other.log, self.me, other.arrivals, self.history.now)
-            judged = disputes.judge(other.log, changes, self.me, self.device, is_witness=is_witness)
+            judged = disputes.judge_changes(other.log, changes, self.me, self.device, is_witness=is_witness)
             self.history.seen["evidence"] += (
                 judged.log is not other.log and self.me not in team_of(judged.log).people
             )
@@ -207,18 +207,18 @@ class Strike:
         self.seen["she stays" if stays else "she is out"] += 1
         for one in () if stays else inside:
             assert self.anna.me in disputes.disputed_people(one.log), "a continuation can bring her along"
-            assert disputes.open_dispute(one.log), "members are told"
+            assert disputes.find_unsettled_removals(one.log), "members are told"
         if stays and is_demoted and any(one.was_refused for one in self.gang):
             self.check_forgetting()
 
     def check_forgetting(self) -> None:
         devices = [one for one in self.gang if one.me == self.bruno.me]
-        own = {one.id for at in devices for one, _ in disputes.own_disputed(at.log, at.me)}
+        own = {one.id for at in devices for one, _ in disputes.find_forgettable_removals(at.log, at.me)}
         # The refused removals may be a puppet's, which he cannot forget.
         if not own:
             return
         for at in devices:
-            at.forgotten, at.log = own, disputes.without(at.log, own)
+            at.forgotten, at.log = own, disputes.without_changes(at.log, own)
         self.settle(self.honest + devices)
         if self.anna.log.seats(self.bruno.me):
             assert all(at.team.people == self.anna.team.people for at in devices), "forgetting ends the split"

@@ -1,4 +1,4 @@
-"""Roles, links for readers and `follows`, as the changes of a circle make them."""
+"""Roles, links for readers and `followed_team_id`, as the changes of a circle make them."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_reader_wins_at_the_same_time_and_a_rename_keeps_it() -> None:
     anna, bruno, dario = founded("ABD", admins="AB")
     write(anna, Key(b"1" * 32), Add(dario.person, role="reader"), Key(b"2" * 32))
     keys = {act.hash[:1]: one.id for one, act in anna.log.acts(Key)}
-    assert Team(anna.log, keys).epochs_before_reader(dario.person) == {b"1"}
+    assert Team(anna.log, keys).epochs_before_demotion(dario.person) == {b"1"}
     write(bruno, Add(dario.person, role="writer"))
     bruno.log = bruno.log.extended(anna.log.changes)
     write(bruno, Add(dario.person, "Dario D"))
@@ -91,11 +91,11 @@ def test_reader_wins_at_the_same_time_and_a_rename_keeps_it() -> None:
 def test_only_admins_make_links_for_readers_and_sections_and_a_continuation_keeps_both() -> None:
     anna, chiara, dario = founded("ACD", admins="A")
     write(dario, ReaderLink(b"d" * 32, 9), Follows(OTHER_TEAM))
-    assert (dario.team.links, dario.team.follows) == ({}, None)
+    assert (dario.team.links, dario.team.followed_team_id) == ({}, None)
     write(anna, ReaderLink(b"r" * 32, 9), Link(b"w" * 32, 9), Follows(OTHER_TEAM))
     write(anna, Add(dario.person, role="reader"))
     assert anna.team.open_links(0) == [b"w" * 32, b"r" * 32] and anna.team.reader_links == {b"r" * 32}
-    assert anna.team.link_act(b"r" * 32, 0) == ReaderLink(b"r" * 32, 0)
+    assert anna.team.build_link_act(b"r" * 32, 0) == ReaderLink(b"r" * 32, 0)
     acts = list(carried_over(anna.team, chiara.person, {}))
     assert Follows(OTHER_TEAM) in acts
     assert [(one.person, one.role) for one in acts if isinstance(one, Add)] == [(dario.person, "reader")]

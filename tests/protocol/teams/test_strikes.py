@@ -29,7 +29,7 @@ def test_a_removal_holds(histories: int) -> None:
     ("rule", "answer", "failure"),
     [
         ("is_witness", False, "he does not keep the team"),
-        ("must_tell", False, "he does not keep the team"),
+        ("must_notify_members", False, "he does not keep the team"),
         ("_stale_seats", set(), "she stays once all have heard"),
     ],
 )
@@ -42,13 +42,13 @@ def test_each_rule_is_needed(
 
 def test_a_newcomer_refuses_what_the_members_refused_of_a_demoted_admin() -> None:
     changes, device = played("A-B A+B B-C A+E").changes, DeviceId(DEVICES["B"].public)
-    judged = disputes.judge(ChangeLog(CIRCLE), changes, PEOPLE["B"], device, is_witness=False)
+    judged = disputes.judge_changes(ChangeLog(CIRCLE), changes, PEOPLE["B"], device, is_witness=False)
     assert judged.refused and judged.log.seats(PEOPLE["C"]) and judged.log.seats(PEOPLE["E"])
 
 
 def test_only_removals_that_no_member_took_are_forgotten() -> None:
-    assert disputes.own_disputed(played("A-B A+B B-D"), PEOPLE["B"])
-    assert not disputes.own_disputed(played("A-B A+B B-D B>A A+E"), PEOPLE["B"])
+    assert disputes.find_forgettable_removals(played("A-B A+B B-D"), PEOPLE["B"])
+    assert not disputes.find_forgettable_removals(played("A-B A+B B-D B>A A+E"), PEOPLE["B"])
 
 
 def _failure_of(seed: int) -> str:

@@ -10,8 +10,8 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from pkn_protocol.text.analysis import (
-    _CACHE_TOKENS,
-    _KNOWN,
+    _MAX_CACHED_TOKENS,
+    _TOKEN_CACHES,
     analyse,
     normal_words,
     query_stems,
@@ -183,9 +183,9 @@ def test_marks_without_end_take_no_quadratic_time() -> None:
 def test_memory_of_tokens_is_bounded_whatever_is_read() -> None:
     for lang in ("en", *(f"q{number}" for number in range(50))):
         analyse(" ".join(f"{lang}{number}" for number in range(1000)), lang)
-    analyse(" ".join(map(str, range(3 * _CACHE_TOKENS))), "en")
-    assert len(_KNOWN) == 6
-    assert all(len(known) <= _CACHE_TOKENS for known in _KNOWN.values())
+    analyse(" ".join(map(str, range(3 * _MAX_CACHED_TOKENS))), "en")
+    assert len(_TOKEN_CACHES) == 6
+    assert all(len(known) <= _MAX_CACHED_TOKENS for known in _TOKEN_CACHES.values())
 
 
 def test_threads_that_analyse_at_once_get_the_same_stems() -> None:

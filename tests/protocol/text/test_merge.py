@@ -198,7 +198,7 @@ def test_tags_and_titles_follow_who_changed_them() -> None:
 
 
 def test_texts_made_to_take_minutes_are_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(matching.LineMatcher, "_left", 100_000)
+    monkeypatch.setattr(matching.LineMatcher, "_steps_left", 100_000)
     lines = [f"line {number % 101}" for number in range(5_000)]
     with pytest.raises(TooDifferent):
         unified_diff("\n".join(lines), "\n".join(reversed(lines)), ("1", "2"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pkn_protocol.text.passages import Passages
+from pkn_protocol.text.passages import QuotableText
 
 PEOPLE = "Ann\n@ann on GitHub\nArea: Security\n{}Writers\nThey keep the handbook in order."
 NOTES = "Status: new\nNotes of Monday\n{}\nLater\nNothing is planned."
@@ -46,9 +46,9 @@ CASES = {
 }
 
 
-def marked(text: str) -> tuple[Passages, tuple[int, int] | None]:
+def marked(text: str) -> tuple[QuotableText, tuple[int, int] | None]:
     span = (text.index("["), text.index("]") - 1) if "[" in text else None
-    return Passages(text.replace("[", "").replace("]", "")), span
+    return QuotableText(text.replace("[", "").replace("]", "")), span
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -61,7 +61,7 @@ def test_a_quote_follows_its_passage_and_no_other(case: str) -> None:
 
 
 def test_typed_words_prefer_whole_words_and_a_long_passage_is_cut() -> None:
-    text = Passages("Start the art class. " + "Größe " * 400)
+    text = QuotableText("Start the art class. " + "Größe " * 400)
     assert text.occurrences("art") == text.occurrences("“ART”") == [(10, 13)]
     quote = text.quote(text.occurrences(text.text)[0])
     assert len(quote.exact.encode()) <= 1024 and text.find(quote) == (0, len(quote.exact))

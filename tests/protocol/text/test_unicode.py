@@ -8,7 +8,7 @@ import unicodedata
 
 import pytest
 
-from pkn_protocol.text.unassigned import _RANGES, UNASSIGNED
+from pkn_protocol.text.unassigned import _ENCODED_RANGES, UNASSIGNED
 from tests.protocol.text.make_unassigned import table, unassigned_ranges
 
 CLASSES_SHA256 = "71e72a91d6438177f958093664f12a225dd9832f96a02d2394f473c4b96f3241"
@@ -31,7 +31,7 @@ def test_every_code_point_is_unassigned_inside_a_word_or_outside_as_in_unicode_1
 def test_the_table_of_unassigned_code_points_is_the_one_that_is_generated() -> None:
     ranges = unassigned_ranges()
     assert sum(last - first + 1 for first, last in ranges) == 829_834
-    assert table(ranges).split() == _RANGES.split()
+    assert table(ranges).split() == _ENCODED_RANGES.split()
 
 
 @pytest.mark.parametrize("char", ["\u0378", "\u1c8a", "\U0001fae8", "\U0001e5d0", "\U00031350", "\U000105c0"])

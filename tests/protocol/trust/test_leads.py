@@ -7,7 +7,14 @@ from pkn_protocol.channel.messages import MAX_LEADS
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.sync.agreement import wanted_from
 from pkn_protocol.sync.facts import Horizon
-from pkn_protocol.trust.leads import LIST_MS, LeadList, Partners, current_lists, lead_cuts, leads_room
+from pkn_protocol.trust.leads import (
+    LIST_LIFETIME_MS,
+    LeadList,
+    Partners,
+    current_lead_lists,
+    lead_size_limits,
+    leads_disk_budget,
+)
 from tests.support.sizes import examples
 
 ANNA, BEA, CARLA, DORA, EMIL = (AuthorId(bytes([number]) * 32) for number in range(5))
@@ -17,8 +24,8 @@ CROWD = tuple(AuthorId(number.to_bytes(32)) for number in range(1, 3 * MAX_LEADS
 
 def test_friends_are_named_to_partners_alone_and_not_to_themselves():
     partners = Partners(frozenset({ANNA}), (ANNA, BEA))
-    assert (partners.named_to(ANNA), partners.named_to(DORA)) == ((BEA,), ())
-    assert len(Partners(frozenset({ANNA}), CROWD).named_to(ANNA)) == MAX_LEADS
+    assert (partners.friends_named_to(ANNA), partners.friends_named_to(DORA)) == ((BEA,), ())
+    assert len(Partners(frozenset({ANNA}), CROWD).friends_named_to(ANNA)) == MAX_LEADS
 
 
 def test_a_partners_devices_add_up_until_one_is_away_for_thirty_days():
@@ -27,13 +34,13 @@ def test_a_partners_devices_add_up_until_one_is_away_for_thirty_days():
         LeadList(CARLA, DESKTOP, 5, (DORA,)),
         LeadList(EMIL, PHONE, 5, (BEA,)),
     ]
-    assert current_lists(lists, {CARLA}, LIST_MS - 1) == {CARLA: {BEA, DORA}}
-    assert current_lists(lists, {CARLA}, LIST_MS) == {CARLA: {DORA}}
+    assert current_lead_lists(lists, {CARLA}, LIST_LIFETIME_MS - 1) == {CARLA: {BEA, DORA}}
+    assert current_lead_lists(lists, {CARLA}, LIST_LIFETIME_MS) == {CARLA: {DORA}}
 
 
 def test_further_devices_bring_no_further_crowd():
     lists = [LeadList(CARLA, LAPTOP, 0, CROWD[-MAX_LEADS:]), LeadList(CARLA, DESKTOP, 1, CROWD[:MAX_LEADS])]
-    assert current_lists(lists, {CARLA}, 1) == {CARLA: set(CROWD[:MAX_LEADS])}
+    assert current_lead_lists(lists, {CARLA}, 1) == {CARLA: set(CROWD[:MAX_LEADS])}
 
 
 def test_a_lead_is_wanted_only_from_those_who_named_her():
@@ -47,7 +54,7 @@ def test_a_lead_is_wanted_only_from_those_who_named_her():
 
 
 def test_the_room_is_a_fiftieth_up_to_32_mib():
-    assert (leads_room(50_000), leads_room(2**40)) == (1000, 32 * 2**20)
+    assert (leads_disk_budget(50_000), leads_disk_budget(2**40)) == (1000, 32 * 2**20)
 
 
 @examples(30, 600)
@@ -56,6 +63,6 @@ def test_a_crowd_behind_one_partner_takes_nothing_of_anothers_even_part(honest, 
     room = 10_000
     sizes = dict(zip(CROWD, [*honest, *invented], strict=False))
     lists = CROWD[: len(honest)], CROWD[len(honest) : len(sizes)]
-    cuts = lead_cuts(lists, sizes, room)
+    cuts = lead_size_limits(lists, sizes, room)
     assert cuts.keys().isdisjoint(lists[0])
     assert sum((sizes | cuts).values()) <= room

@@ -248,7 +248,7 @@ class Face:
         self._templates.filters |= {
             "when": lambda time: when(time, self.now()),
             "size": amounts.size,
-            "clock": amounts.clock,
+            "clock": amounts.format_duration,
             "day": day,
             "calendar_day": calendar_day,
             "moment": moment,

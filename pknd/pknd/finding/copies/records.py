@@ -14,7 +14,7 @@ from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
-from pkn_protocol.trust.leads import LEADS_BYTES
+from pkn_protocol.trust.leads import MAX_LEADS_BYTES
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, STRANGER_BYTES, Caps
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.social.trust.view import PeopleView
@@ -110,13 +110,13 @@ def state_records(
         history = whole_history(db, item)
         between = (
             history.upto(head_ids)
-            - history.before(history.shared([[cid] for cid in head_ids]))
+            - history.ancestors_of(history.common_ancestors([[cid] for cid in head_ids]))
             - set(head_ids)
         )
         if len(between) <= _MAX_BASES:
-            bases = load_sendable(history.in_order(between, history.age)[::-1]) + bases
+            bases = load_sendable(history.in_order(between, history.sort_key)[::-1]) + bases
     # Behind a gap, an old version would pass for a head.
-    ancestors = VersionHistory(heads + bases).before(head_ids)
+    ancestors = VersionHistory(heads + bases).ancestors_of(head_ids)
     commenters = (
         authors if main_version.kind == "question" else set(writers_of(db, item)).intersection(authors)
     )
@@ -191,7 +191,7 @@ def store_stranger_records(
         if author in view.known:
             return Caps(SMALL_CAP_BYTES)
         # The summaries that sync brings of a lead must leave room for copies.
-        return Caps(SMALL_CAP_BYTES, STRANGER_BYTES + (LEADS_BYTES if author in view.leads else 0))
+        return Caps(SMALL_CAP_BYTES, STRANGER_BYTES + (MAX_LEADS_BYTES if author in view.leads else 0))
 
     cap_check = CapCheck(db, caps_for)
     ordered = sorted(records, key=lambda record: (record.kind != "device", record.is_item))

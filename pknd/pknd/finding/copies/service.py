@@ -248,7 +248,7 @@ class Copies:
 
         was_readable = await read(is_readable)
         await self.refresh_copy(item)
-        wording = (await read(partial(state_of, item=item))).wording
+        wording = (await read(partial(state_of, item=item))).text_merge
         ids = (*wording.merged, *wording.awaited) if was_readable else ()
         for new_version in await read(partial(held_versions, ids=ids)):
             if (payload := body_of(new_version.record).payload) and payload.size <= MAX_RELAYED_BYTES:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.verdicts import OUT_OF_DATE
-from pkn_protocol.questions.crossing import first_above
-from pkn_protocol.questions.state import choice_of
+from pkn_protocol.questions.crossing import find_up_thread
+from pkn_protocol.questions.state import solution_choice_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.referrals import original_of
@@ -74,7 +74,7 @@ def is_only_for_relaying(db: sqlite3.Connection, remark: StoredRecord, me: Autho
     side = read_side(db, record.item_id)
     if side.referral is not None:
         return side.owner == me
-    parent_post = first_above(side, comment.about, lambda post: post.author != record.author)
+    parent_post = find_up_thread(side, comment.about, lambda post: post.author != record.author)
     return (
         parent_post is not None and parent_post.author == me and original_of(parent_post.record) is not None
     )
@@ -86,9 +86,11 @@ def ends_solved_mark(db: sqlite3.Connection, answer: StoredRecord, me: AuthorId)
     if not record.replaces or owner_of(db, record.item_id) != me:
         return False
     choice = (
-        choice_of(read_side(db, record.item_id)) if state_of(db, record.item_id).kind == "question" else None
+        solution_choice_of(read_side(db, record.item_id))
+        if state_of(db, record.item_id).kind == "question"
+        else None
     )
-    return bool(choice and choice.answer and not choice.holds and choice.answer.record.id == record.id)
+    return bool(choice and choice.answer and not choice.is_valid and choice.answer.record.id == record.id)
 
 
 def accepted_versions(db: sqlite3.Connection, reply: StoredRecord, me: AuthorId) -> list[int]:

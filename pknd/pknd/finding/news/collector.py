@@ -22,7 +22,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Comment, Item
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.referrals import PASSED_ON, is_kept
+from pkn_protocol.records.referrals import PASSED_ON, is_kept_note
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
@@ -387,7 +387,12 @@ def _was_already_reported(db: sqlite3.Connection, remark: StoredRecord, me: Auth
 def _derives_from_own_work(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> bool:
     stored = get_row(db, arrival.rowid)
     item = None if stored is None else stored.record.body
-    if stored is None or not isinstance(item, Item) or item.derived_from is None or is_kept(stored.record):
+    if (
+        stored is None
+        or not isinstance(item, Item)
+        or item.derived_from is None
+        or is_kept_note(stored.record)
+    ):
         return False
     # The item is named by its first version, or by the one that was read.
     origin = get(db, item.derived_from)

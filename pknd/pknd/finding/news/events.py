@@ -81,7 +81,10 @@ def detect_late_version(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> 
     if any(drop.about == version.id and drop.record.author == version.author for drop in erasures):
         return NewsEvent(ERASURE_LATE, version.author)
     later_versions = (
-        stored.record for stored in held_versions(db, state.late[: state.late.index(version.id)][-REPLACES:])
+        stored.record
+        for stored in held_versions(
+            db, state.late_versions[: state.late_versions.index(version.id)][-REPLACES:]
+        )
     )
     if any(
         successor.author == version.author and version.id in successor.replaces

@@ -9,7 +9,7 @@ from itertools import pairwise
 from pkn_protocol.control.news import Joined, MemberChange, RefusedRemoval, RoleChange, Truster
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.teams import changes as teams
-from pkn_protocol.teams.disputes import removers_of, void_host
+from pkn_protocol.teams.disputes import find_removed_inviter, removers_of
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 from pknd.social.circles.disputes import name_in_team
@@ -159,11 +159,15 @@ def _describe_member_change(view: PeopleView, change: Change) -> MemberChange:
         described = replace(described, name=team.names[person], claimed=False)
     if team is None or change.present:
         return described
-    if team.follows and (parent_team := view.teams.get(team.follows)) and person in parent_team.former:
+    if (
+        team.followed_team_id
+        and (parent_team := view.teams.get(team.followed_team_id))
+        and person in parent_team.former
+    ):
         team = parent_team  # A section's admin has only repeated what happened in the team.
-    elif team.follows and person in view.former_members(team.follows):
+    elif team.followed_team_id and person in view.former_members(team.followed_team_id):
         return described
-    added_by = void_host(team.log, person)
+    added_by = find_removed_inviter(team.log, person)
     removers = removers_of(team.log, added_by or person)
     return replace(
         described,

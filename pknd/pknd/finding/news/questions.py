@@ -15,7 +15,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import ITEM_KINDS
-from pkn_protocol.records.recognised import kind_of
+from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query
 from pknd.base.errors import DomainError
@@ -135,7 +135,7 @@ class NewItems:
             # Recognised words come in parts, and at any time.
             is_final = (
                 indexed.rowid in complete_docs or not body_of(indexed.record).payload
-            ) and not kind_of(indexed.record)
+            ) and not recognition_kind_of(indexed.record)
             if awaited or not is_final:
                 first_arrival = awaited if awaited and arrival.is_text else arrival
                 yield arrival.seq, Awaited(first_arrival.seq, self._matched_watches[arrival.rowid]), is_final

@@ -9,7 +9,7 @@ from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
-from pkn_protocol.records.quotes import THREAD_MARKS
+from pkn_protocol.records.quotes import THREAD_MARK_TEXTS
 from pkn_protocol.records.referrals import CLOSED
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
@@ -54,7 +54,7 @@ def describe_remark(
                 mark in (SOLVED, ACCEPTED, DECLINED) and remark.record.author == versions[-1].record.author
             ):
                 kind = mark
-            if mark in THREAD_MARKS and comment.reply_to is not None and comment.suggestion is None:
+            if mark in THREAD_MARK_TEXTS and comment.reply_to is not None and comment.suggestion is None:
                 kind = mark
             if comment.mark == CLOSED:
                 kind = CLOSED

@@ -485,9 +485,9 @@ def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int
 
 def _count_wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
     """Count the conflicting versions that a reader must choose between, except those not yet received."""
-    wording = state.wording
+    wording = state.text_merge
     text = read_wording(db, files, wording) if len(wording.merged) > 1 else None
-    return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.beside)
+    return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.unmerged)
 
 
 def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> Watch:

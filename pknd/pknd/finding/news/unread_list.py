@@ -8,7 +8,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Group, NewsDigest, Reason, grouped, lines_of
+from pkn_protocol.search.news import (
+    BUNDLE_ABOVE,
+    PERSONAL,
+    BundleKey,
+    NewsDigest,
+    Reason,
+    group_pieces,
+    lines_of,
+)
 from pknd.storage.store.news.changed_items import changed_since, last_change
 from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
 
@@ -27,7 +35,7 @@ class UnreadNews:
     def __init__(
         self,
         by_item: Mapping[Cid | None, Sequence[Unseen]],
-        group_sizes: Counter[Group],
+        group_sizes: Counter[BundleKey],
         change_counter: int,
         valid_from: int,
         valid_until: float,
@@ -112,6 +120,8 @@ class UnreadNewsCache:
         return snapshot
 
 
-def _count_group_sizes(news: Iterable[Sequence[Unseen]]) -> Counter[Group]:
-    groups = grouped(entry.piece for entries in news for entry in entries if entry.piece.reason in PERSONAL)
+def _count_group_sizes(news: Iterable[Sequence[Unseen]]) -> Counter[BundleKey]:
+    groups = group_pieces(
+        entry.piece for entries in news for entry in entries if entry.piece.reason in PERSONAL
+    )
     return Counter({group: len(pieces) for group, pieces in groups.items()})

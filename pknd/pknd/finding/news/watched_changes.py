@@ -157,7 +157,7 @@ class WatchedChanges:
 def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
     """Yield every id under which the user may be watching an item. A change of audience gives it a new id."""
     yield Target(state.item)
-    for old in state.was:
+    for old in state.earlier_items:
         if state.item in later_items(db, old) or state.item == shown_item_of(db, old):
             yield Target(old)
 
@@ -169,8 +169,8 @@ def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
     user began in a circle is listed only for the circle.
     """
     trees = [state.circle] if state.circle else []
-    if state.begun_by is not None and not (state.circle and state.begun_by == me):
-        trees.append(did_key(state.begun_by))
+    if state.creator is not None and not (state.circle and state.creator == me):
+        trees.append(did_key(state.creator))
     return [Target(None, tree, folder_path) for tree in trees for folder_path in trail(path)]
 
 

@@ -239,7 +239,7 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
         if not state.heads or state.ended or (state.circle is not None and state.circle not in view.circles):
             return None
         circle = state.circle and audience_label(view, state.circle)
-        title, item = state.wording.title, cid_text(state.item)
+        title, item = state.text_merge.title, cid_text(state.item)
         return Watched(title, row.made, item, state.path or TOP, circle, trashed=state.is_trashed)
     is_circle = name_in(target.tree) is not None
     if is_circle and target.tree not in view.circles:

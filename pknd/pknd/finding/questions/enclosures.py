@@ -10,12 +10,12 @@ from dataclasses import replace
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import ATTACHED
+from pkn_protocol.pages.rules import ATTACHED_FIELD
 from pkn_protocol.questions.thread import ThreadEntry
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES, is_enclosure, is_kept
+from pkn_protocol.records.referrals import MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES, is_enclosure, is_kept_note
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.finding.questions.public_names import public_name
@@ -149,10 +149,10 @@ class Enclosures:
             link: picture
             for link, cid in picture_ids.items()
             if (picture := await self._load_received(cid, writer))
-            and ATTACHED in picture.record.extra
+            and ATTACHED_FIELD in picture.record.extra
             and picture_size(picture.record)
         }
-        if sum(picture_size(picture.record) or 0 for picture in pictures.values()) > PICTURE_BYTES:
+        if sum(picture_size(picture.record) or 0 for picture in pictures.values()) > MAX_TOTAL_PICTURE_BYTES:
             return []
         # The writer may go offline soon, so all downloads begin at once.
         for picture in pictures.values():
@@ -168,7 +168,7 @@ class Enclosures:
 
         def find(db: sqlite3.Connection) -> StoredRecord | None:
             state = state_of(db, cid)
-            is_sent = (state.begun_by, state.audience) == expected_origin
+            is_sent = (state.creator, state.audience) == expected_origin
             if has_ended(db, cid, cid) if is_sent else is_retracted(db, cid, writer):
                 return None
             # A foreign record counts as missing, so that the writer does not learn what is held here.
@@ -196,7 +196,7 @@ class Enclosures:
             return True, inputs
         if any(is_deleted(db, item) for item in items if item):
             return True, inputs
-        if is_kept(stored.record):
+        if is_kept_note(stored.record):
             # Two devices may have kept it at once.
             copies = [copy.record.item_id for copy in kept_copies(db, body.derived_from or note, me)]
             has_moved = body.answers is not None and has_ended(db, body.answers)

@@ -61,13 +61,15 @@ class KeptNotes:
             )
         note = signed_drafts[0].record if plan.existing_copy is None else plan.existing_copy.record
         solution = solution_of(plan.side)
-        if solution and solution.name == plan.answer.post.name and not request.text:
+        if solution and solution.comment_id == plan.answer.post.comment_id and not request.text:
             if signed_drafts:
                 await self._publisher.commit(signed_drafts)
             remark = self._remarks.told(note, plan.question, unchanged=not signed_drafts)
         else:
             mark = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
-            remark = await self._remarks.comment(cid_text(plan.answer.post.name), mark, beside=signed_drafts)
+            remark = await self._remarks.comment(
+                cid_text(plan.answer.post.comment_id), mark, beside=signed_drafts
+            )
         readers = readers_in_words(self._publisher.people, audience)
         notice = f"the note {body_of(note).title!r} is kept for {readers}"
         return replace(remark, warnings=(notice, *remark.warnings))
@@ -81,7 +83,7 @@ class KeptNotes:
         if question is None or question.record.kind != "question" or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer's note can be kept", "name the answer")
         problem = keeping_problem(db, view, side, answer)
-        note = answer.note
+        note = answer.enclosure
         if problem or note is None:
             raise DomainError(
                 ErrorCode.CONFLICT, f"{problem}, so nothing was written", "mark it as solved only"

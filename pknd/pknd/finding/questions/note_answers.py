@@ -16,7 +16,12 @@ from pkn_protocol.control.items import TextState
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
-from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES, readers_of, referral_in
+from pkn_protocol.records.referrals import (
+    MAX_PICTURES,
+    MAX_TOTAL_PICTURE_BYTES,
+    audience_kind_of,
+    referral_in,
+)
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import FETCH_TIMEOUT_SECONDS, MAX_TEXT_BYTES, Enclosures, picture_size
@@ -182,7 +187,7 @@ class NoteAnswers:
             " since a team's mailbox carries nothing that is for one person."
         )
         referral = referral_in(question.record)
-        audience = referral.readers if referral else readers_of(state.audience)
+        audience = referral.readers if referral else audience_kind_of(state.audience)
         return Addressee(
             cid_text(reply_to),
             cid_text(state.item),
@@ -261,8 +266,8 @@ class NoteAnswers:
         ):
             return "it belongs to a team or another person"
         sizes = {stored.rowid: picture_size(stored.record) or 0 for stored in (picture, *others.values())}
-        if len(sizes) > MAX_PICTURES or sum(sizes.values()) > PICTURE_BYTES:
-            return f"at most {MAX_PICTURES} pictures go along, with {size(PICTURE_BYTES)} together"
+        if len(sizes) > MAX_PICTURES or sum(sizes.values()) > MAX_TOTAL_PICTURE_BYTES:
+            return f"at most {MAX_PICTURES} pictures go along, with {size(MAX_TOTAL_PICTURE_BYTES)} together"
         try:
             media_type, data = await self._enclosures.read_content(picture)
         except DomainError as error:

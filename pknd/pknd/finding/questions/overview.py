@@ -26,7 +26,7 @@ from pkn_protocol.control.questions import (
 from pkn_protocol.control.referrals import Conversation, Passing
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.questions.facts import Side
-from pkn_protocol.questions.state import answers_on, closings, state_of
+from pkn_protocol.questions.state import answers_on, closing_marks, question_status_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import CLOSED
@@ -138,15 +138,15 @@ class QuestionList:
     async def close(self, ref: str) -> Question:
         """Close the user's question, which tells its readers that no more answers are needed."""
         side = await self._env.store.read(partial(self._read_own_question, ref=ref))
-        if not closings(side):
+        if not closing_marks(side):
             await self._remarks.comment(cid_text(side.item), CommentRequest("", mark=CLOSED))
         return await self._describe_question(side.item)
 
     async def reopen(self, ref: str) -> Question:
         side = await self._env.store.read(partial(self._read_own_question, ref=ref))
-        if marks := closings(side):
+        if marks := closing_marks(side):
             await self._publisher.commit(
-                [retraction_draft(mark.record.audience, mark.name) for mark in marks]
+                [retraction_draft(mark.record.audience, mark.comment_id) for mark in marks]
             )
             await self._env.store.erase_traces()
         return await self._describe_question(side.item)
@@ -222,14 +222,14 @@ class QuestionList:
             if is_hidden and not question_filter.all:
                 continue
             side = read_side(db, item)
-            if question_filter.all or state_of(side, view).waits:
+            if question_filter.all or question_status_of(side, view).is_unresolved:
                 yield _ListedQuestion(version, side, last_activity)
 
     def _build_row(self, db: sqlite3.Connection, listed: _ListedQuestion, *, with_hints: bool) -> Question:
         view = self._publisher.people
         side = listed.side
         conversation = conversation_of(db, view, side)
-        is_waiting = state_of(side, view).waits and not conversation.skipped
+        is_waiting = question_status_of(side, view).is_unresolved and not conversation.skipped
         passing = self._describe_passing(db, listed.version) if is_waiting and with_hints else None
         answers = answers_on(side, view)
         if not is_waiting:
@@ -248,13 +248,13 @@ class QuestionList:
         state = states.state_of(db, side.item)
         return Question(
             cid_text(side.item),
-            state.wording.title,
+            state.text_merge.title,
             conversation.state,
             YOURS if conversation.own else group,
             side.referral.asker if side.referral else asker,
             owner if side.referral else None,
             audience_label(view, side.audience or PUBLIC),
-            state.begun,
+            state.created_at,
             listed.last_activity,
             len(answers),
             hint,

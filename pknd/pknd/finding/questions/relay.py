@@ -11,18 +11,18 @@ from typing import NamedTuple
 
 from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.questions.duties import Copy, Duty, Forbid, Report, Retract, duties_of
+from pkn_protocol.questions.duties import CopyDuty, Duty, ForbidDuty, ReportDuty, RetractDuty, plan_duties
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.referrals import (
-    ANSWER_BYTES,
-    ANSWERS,
+    ANSWER_SEPARATOR,
+    MAX_ANSWER_BYTES,
     PASSED_ON,
-    REPLIES,
+    REPLY_SEPARATOR,
     STATUS_TEXTS,
     forbidding_fields,
     is_enclosure,
-    is_kept,
+    is_kept_note,
 )
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -58,7 +58,7 @@ class _RelayPlan(NamedTuple):
     alert: Alert | None = None
 
 
-def report_draft(report: Report, *preconditions: Precondition) -> UnsignedRecord:
+def report_draft(report: ReportDuty, *preconditions: Precondition) -> UnsignedRecord:
     about = report.side.version.id if report.side.version else report.side.item
     body = Comment(about, STATUS_TEXTS[report.status], base=report.base, status=report.status)
     return UnsignedRecord(
@@ -155,19 +155,19 @@ class Relay:
 
     def _find_own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
         current = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
-        return current if current and (is_enclosure(current.record) or is_kept(current.record)) else None
+        return current if current and (is_enclosure(current.record) or is_kept_note(current.record)) else None
 
     def _plan_subject(self, db: sqlite3.Connection, subject: Cid) -> _RelayPlan:
         if note := self._find_own_note(db, subject):
             return self._plan_note(db, note)
         keys = self._env.keys
         conversation = read_carried(db, subject, keys.author)
-        duties = duties_of(conversation, self._publisher.people, keys.device)
-        sides = (conversation.question, *(passage.side for passage in conversation.passages))
+        duties = plan_duties(conversation, self._publisher.people, keys.device)
+        sides = (conversation.question, *(passage.side for passage in conversation.referrals))
         return _RelayPlan(
             [self._prepare_write(db, duty, subject) for duty in duties],
             {side.item for side in sides} | originals_in(sides, keys.author),
-            has_deletions=any(isinstance(duty, Retract) for duty in duties),
+            has_deletions=any(isinstance(duty, RetractDuty) for duty in duties),
         )
 
     def _plan_note(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
@@ -191,15 +191,15 @@ class Relay:
         self, db: sqlite3.Connection, duty: Duty, question: Cid
     ) -> Callable[[], Awaitable[object]]:
         match duty:
-            case Copy():
+            case CopyDuty():
                 return partial(self._commit_copy, duty, *self._draft_copy(db, duty, question))
-            case Report():
+            case ReportDuty():
                 draft = report_draft(duty, goes_on(state_of(db, duty.side.item)))
-            case Forbid():
+            case ForbidDuty():
                 audience = self._remark_audience(db, duty.side.item)
-                draft = retraction_draft(audience, duty.name, extra=forbidding_fields(duty.original))
-            case Retract():
-                draft = retraction_draft(duty.audience, duty.name)
+                draft = retraction_draft(audience, duty.copy_id, extra=forbidding_fields(duty.original))
+            case RetractDuty():
+                draft = retraction_draft(duty.audience, duty.record_id)
         return partial(self._publisher.commit, [draft])
 
     def _remark_audience(self, db: sqlite3.Connection, item: Cid) -> str:
@@ -209,22 +209,22 @@ class Relay:
         return audience_of_remark(db, version, self._publisher.people)
 
     def _draft_copy(
-        self, db: sqlite3.Connection, duty: Copy, question: Cid
+        self, db: sqlite3.Connection, duty: CopyDuty, question: Cid
     ) -> tuple[UnsignedRecord, Comment]:
         """Draft a copy. Its body still names the original's enclosure."""
         view = self._publisher.people
         original = duty.original
-        earlier_copy = duty.earlier
+        earlier_copy = duty.existing_copy
         comment = original.comment
         version = original.record.id
         speaker = public_name(view, original.author)
         source = duty.source.version or original.record
-        text = clipped(with_public_ids(db, source, comment.text, original.author, view.me), ANSWER_BYTES)
+        text = clipped(with_public_ids(db, source, comment.text, original.author, view.me), MAX_ANSWER_BYTES)
         is_reply = duty.source.item == question
         body = Comment(
             duty.about,
-            speaker + (REPLIES if is_reply else ANSWERS) + text,
-            base=tuple(dict.fromkeys((original.name, version))),
+            speaker + (REPLY_SEPARATOR if is_reply else ANSWER_SEPARATOR) + text,
+            base=tuple(dict.fromkeys((original.comment_id, version))),
             mark=PASSED_ON,
             speaker=speaker,
             encloses=comment.encloses,
@@ -236,7 +236,7 @@ class Relay:
             "comment",
             self._remark_audience(db, duty.target.item),
             duty.target.item,
-            tuple(dict.fromkeys((earlier_copy.name, earlier_copy.record.id))) if earlier_copy else (),
+            tuple(dict.fromkeys((earlier_copy.comment_id, earlier_copy.record.id))) if earlier_copy else (),
             after=earlier_copy.record.time if earlier_copy else 0,
             in_transaction=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
             preconditions=[
@@ -250,11 +250,11 @@ class Relay:
         )
         return draft, body
 
-    async def _commit_copy(self, duty: Copy, draft: UnsignedRecord, body: Comment) -> None:
+    async def _commit_copy(self, duty: CopyDuty, draft: UnsignedRecord, body: Comment) -> None:
         signed_drafts: list[SignedDraft] = []
         if original := body.encloses:
-            note = duty.earlier.comment.encloses if duty.earlier else None
-            if duty.earlier is None:
+            note = duty.existing_copy.comment.encloses if duty.existing_copy else None
+            if duty.existing_copy is None:
                 signed_drafts = await self._enclosures.sign_relayed_copy(
                     original, duty.original.author, duty.reader, duty.target.item
                 )

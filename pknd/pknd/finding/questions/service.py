@@ -13,7 +13,7 @@ from pkn_protocol.control.remarks import Remark, ShareRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.questions.duties import Report, tie_of
+from pkn_protocol.questions.duties import ReportDuty, find_binding
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
@@ -21,8 +21,8 @@ from pkn_protocol.records.model import Record, Referral
 from pkn_protocol.records.referrals import (
     MAX_RECIPIENTS,
     REFERRED,
+    audience_kind_of,
     may_pass_on,
-    readers_of,
     referral_in,
 )
 from pkn_protocol.records.rosters import name_in
@@ -165,7 +165,9 @@ class Referrals:
         [signed_draft] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
         disclosure = self._disclosure_notice(owner)
         readers = circle_of_one(owner) if owner and disclosure else PRIVATE
-        report = Report(Side(record.item_id, record), REFERRED, readers, (signed_draft.record.id, record.id))
+        report = ReportDuty(
+            Side(record.item_id, record), REFERRED, readers, (signed_draft.record.id, record.id)
+        )
         await self._publisher.commit([signed_draft, report_draft(report)])
         remark = self._remarks.told(signed_draft.record, stored)
         notices = (
@@ -190,14 +192,16 @@ class Referrals:
         ).with_fields(
             links=(record.item_id,),
             derived_from=record.id,
-            referral=Referral(asker, readers_of(record.audience)),
+            referral=Referral(asker, audience_kind_of(record.audience)),
             relays=True,
         )
 
     def _own_referrals(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
         """Map each audience to the user's referral of a question."""
         me, side = self._env.keys.author, read_side(db, question)
-        referrals = (passage.side for passage in read_passages(db, side, me) if tie_of(side, passage, me))
+        referrals = (
+            passage.side for passage in read_passages(db, side, me) if find_binding(side, passage, me)
+        )
         return {
             referral.audience or "": referral.version
             for referral in referrals

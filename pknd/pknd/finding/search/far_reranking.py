@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QueryRequest, QueryResult
 from pkn_protocol.records.model import Record
-from pkn_protocol.search.meaning import FAR_HITS
+from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
@@ -63,7 +63,7 @@ class PausedQueries:
 
 def hits_to_collect(question: QueryEmbedding | None, limit: int) -> int:
     """Decide how many hits to collect, here and from each peer. Meaning may lift one from below `limit`."""
-    return max(limit, FAR_HITS) if question and question.is_long else limit
+    return max(limit, MAX_EMBEDDED_REMOTE_HITS) if question and question.is_long else limit
 
 
 class FarReranker:
@@ -77,7 +77,7 @@ class FarReranker:
         # An author whose sketches lied may have false excerpts too.
         self._records_to_embed = [
             record for record in self._far_records if record.author not in view.doubted
-        ][:FAR_HITS]
+        ][:MAX_EMBEDDED_REMOTE_HITS]
 
     @property
     def is_needed(self) -> bool:

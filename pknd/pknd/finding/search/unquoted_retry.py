@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.query import parse_query, wanted_text, with_straight_quotes, without_phrases
+from pkn_protocol.search.query import parse_query, straighten_quotes, wanted_text, without_phrases
 from pkn_protocol.text.asked import plain_words
 from pknd.base.services import QueryUpdate
 
@@ -36,7 +36,7 @@ async def query_with_retry(request: QueryRequest, run_query: _RunQuery) -> Updat
 
 
 async def _retry_if_empty(request: QueryRequest, first: QueryResult, run_query: _RunQuery) -> QueryResult:
-    if first.hits or '"' not in with_straight_quotes(request.query):
+    if first.hits or '"' not in straighten_quotes(request.query):
         return first
     request = replace(request, timeout_ms=max(1, round(request.timeout_ms - first.elapsed_ms)))
     second = await _retry_unquoted(request, first, run_query)

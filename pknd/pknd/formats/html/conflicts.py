@@ -14,7 +14,7 @@ from markdown_it.rules_block import StateBlock
 from markdown_it.rules_core import StateCore, block
 from markdown_it.token import Token
 
-from pkn_protocol.text.conflicts import BEGIN, END, Dispute, disputes_in, split_lines
+from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, ConflictBlock, find_conflicts, split_lines
 from pknd.base.prefixes import common_prefix
 from pknd.formats.html.wordings import NOTHING, as_written, frame
 
@@ -37,15 +37,15 @@ def conflicts_plugin(markdown: MarkdownIt) -> None:
 def _stray_mark(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a mark whose fellows were deleted."""
     mark = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]]
-    if mark in (BEGIN, END) and not silent:
+    if mark in (BEGIN_MARKER, END_MARKER) and not silent:
         state.push("html_block", "", 0).content = f"<p><code>{html.escape(mark)}</code></p>\n"
         state.line = line + 1
-    return mark in (BEGIN, END)
+    return mark in (BEGIN_MARKER, END_MARKER)
 
 
 def _blocks(state: StateCore) -> None:
-    lines = split_lines(state.src) if BEGIN in state.src and not state.inlineMode else []
-    if not (places := disputes_in(lines)):
+    lines = split_lines(state.src) if BEGIN_MARKER in state.src and not state.inlineMode else []
+    if not (places := find_conflicts(lines)):
         block(state)
         return
     mark = state.env.get("tasks", "")
@@ -70,7 +70,7 @@ def _blocks(state: StateCore) -> None:
 
 
 def _parted(
-    markdown: MarkdownIt, lines: Sequence[str], places: Sequence[Dispute]
+    markdown: MarkdownIt, lines: Sequence[str], places: Sequence[ConflictBlock]
 ) -> tuple[list[_Line], list[list[list[_Line]]]]:
     """Part a text into the lines around its conflicts, with stand-ins, and the lines of each wording."""
     sample, spans = _sample(lines, places)
@@ -118,7 +118,7 @@ def _between(
     ]
 
 
-def _sample(lines: Sequence[str], places: Sequence[Dispute]) -> tuple[list[str], list[tuple[int, int]]]:
+def _sample(lines: Sequence[str], places: Sequence[ConflictBlock]) -> tuple[list[str], list[tuple[int, int]]]:
     """Make a text with one wording in each place, which shows the blocks. Also return where each one lies."""
     sample, spans, done = list[str](), [], 0
     for place in places:

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from markupsafe import Markup
 
 from pkn_protocol.records.model import Quote
-from pkn_protocol.text.passages import Passages, Span, squeezed
+from pkn_protocol.text.passages import QuotableText, Span, remove_whitespace
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.entities import unescape
 
@@ -62,14 +62,14 @@ def highlighted(clean: Markup, quotes: Mapping[str, Quote]) -> Highlighted:
     """Mark the passages of some quotes, and make room for their threads. The names must be safe in HTML."""
     parts, ends = _TAG.split(str(clean)), dict[int, int]()
     nodes = list(_walk(parts, ends))
-    text = Passages("".join(words for _, words, _ in nodes))
+    text = QuotableText("".join(words for _, words, _ in nodes))
     found = sorted((span, name) for name, quote in quotes.items() if (span := text.find(quote)))
-    waiting = [(text.without_spaces(span), name) for span, name in reversed(found)]
+    waiting = [(text.to_compact_span(span), name) for span, name in reversed(found)]
     threads, active, at = defaultdict[_OpenElement, list[str]](list), list[tuple[Span, str]](), 0
     for part, words, around in nodes:
         if part % 2:
             continue
-        end = at + len(squeezed(words))
+        end = at + len(remove_whitespace(words))
         while waiting and waiting[-1][0].begin < end:
             active.append(waiting.pop())
             threads[_holder(around) or _OpenElement("", part, False)].append(active[-1][1])

@@ -9,7 +9,13 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
-from pkn_protocol.text.conflicts import BEGIN, Dispute, disputes_in, named_disputes, split_lines
+from pkn_protocol.text.conflicts import (
+    BEGIN_MARKER,
+    ConflictBlock,
+    conflicts_by_name,
+    find_conflicts,
+    split_lines,
+)
 
 NOTHING = "<p><em>(nothing)</em></p>"
 FRAME, SIDE = '<div class="callout-wordings">', '<div class="callout-wording">'
@@ -22,7 +28,7 @@ class Version(NamedTuple):
     text: str
 
 
-def frame(place: Dispute, mark: str) -> list[str]:
+def frame(place: ConflictBlock, mark: str) -> list[str]:
     """Return the HTML before, between and behind the wordings of a place. `mark` leaves room for buttons."""
     count = len(place.wordings)
 
@@ -45,7 +51,7 @@ def framed(text: str, render: Callable[[str], str], mark: str = "") -> str:
         piece = "".join(lines[at] for at in numbers)
         return render(piece) if piece.strip() else ""
 
-    for place in disputes_in(lines):
+    for place in find_conflicts(lines):
         first, *others = frame(place, mark)
         parts += [rendered(range(done, place.begin)), first]
         parts += [(rendered(one) or NOTHING) + end for one, end in zip(place.wordings, others, strict=True)]
@@ -73,7 +79,7 @@ def with_choices(clean: Markup, text: str, mark: str, item: str, versions: Seque
     if f"{mark}-keep-" not in clean:
         return clean
     lines = split_lines(text)
-    places = {one.begin: (name, one) for name, one in named_disputes(lines).items()}
+    places = {one.begin: (name, one) for name, one in conflicts_by_name(lines).items()}
 
     def button(room: re.Match[str]) -> str:
         if int(room[1]) not in places:
@@ -93,7 +99,9 @@ def with_choices(clean: Markup, text: str, mark: str, item: str, versions: Seque
 def _owners(wordings: Sequence[str], versions: Sequence[Version]) -> list[str | None]:
     """Name the version that each wording comes from, where only one has its words."""
     # A version with marks has taken over other people's wordings.
-    if len({one.owner for one in versions}) < len(versions) or any(BEGIN in one.text for one in versions):
+    if len({one.owner for one in versions}) < len(versions) or any(
+        BEGIN_MARKER in one.text for one in versions
+    ):
         return []
     having = [[one.owner for one in versions if words and words in one.text] for words in wordings]
     owners = [one[0] if len(one) == 1 else None for one in having]

@@ -10,12 +10,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pkn_protocol.text.passages import UNSPACED
+from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.formats.media.reader import Pixels
 
-WORD = re.compile(rf"[{UNSPACED}]|\w{{3,}}")
+WORD = re.compile(rf"[{UNSPACED_RANGES}]|\w{{3,}}")
 _BROKEN_WORD = re.compile(r"(?<=[^\W\d_])-\n(?=[a-zß-öø-ÿα-ωа-я])")
-_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED}])\s(?=[{UNSPACED}])")
+_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED_RANGES}])\s(?=[{UNSPACED_RANGES}])")
 _COLUMNS = 12
 _LIKELY, _SURE, _CERTAIN = 60, 80, 90
 """Confidences from 0 to 100. Of a page upside down, about a tenth of the letters are sure."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
 from pkn_protocol.file_formats import PDF
-from pkn_protocol.records.recognised import MAX_POSITION, PAGE_PLACES, PARAGRAPH_BYTES, Paragraph
+from pkn_protocol.records.recognised import MAX_PARAGRAPH_BYTES, MAX_POSITION, POSITIONS_PER_PAGE, Paragraph
 from pkn_protocol.text.languages import primary
 from pknd.base.programs import find_program
 from pknd.formats.media.reader import MediaReader, Pixels, Read
@@ -77,7 +77,7 @@ class Tesseract:
             raise FileFailed("it is damaged, encrypted, or of an unknown format")
         covered = _COVERED_IN_PRINT if media_type in (PDF, "image/tiff") else _COVERED
         for done, page in enumerate(pages, 1):
-            first, end = page * PAGE_PLACES, (page + 1) * PAGE_PLACES
+            first, end = page * POSITIONS_PER_PAGE, (page + 1) * POSITIONS_PER_PAGE
             if not start < end <= (stop or end):
                 continue
             draw = partial(self._reader.pixels, media_type, read, size, page)
@@ -144,5 +144,5 @@ def _texts(best: Reading, others: Sequence[Reading], typed: str) -> Iterator[str
                 if len(terms(text) - known) >= len(terms(text) & known)
             ]
     for text in texts:
-        most = PARAGRAPH_BYTES * len(text) // len(text.encode()) * 3 // 4
+        most = MAX_PARAGRAPH_BYTES * len(text) // len(text.encode()) * 3 // 4
         yield from textwrap.wrap(text, most, replace_whitespace=False, break_on_hyphens=False)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
 
-from pkn_protocol.amounts import clock
+from pkn_protocol.amounts import format_duration
 from pkn_protocol.records.recognised import Paragraph
 from pknd.base.programs import find_program
 from pknd.base.worker import ONE_THREAD, ProcessKilled, Worker, WorkerFailed
@@ -89,7 +89,7 @@ class Whisper:
                 [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None
             )
         if not stop and 2 * end + WINDOW_SECONDS < (seconds := (duration_ms or 0) // 1000):
-            problems.append(f"its sound ends at {clock(end)} of {clock(seconds)}")
+            problems.append(f"its sound ends at {format_duration(end)} of {format_duration(seconds)}")
         if problems and not stop:
             yield Step([], end + 1, 1, "; ".join(problems))
 

@@ -61,7 +61,7 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
     places = {one.item: folder.moved(one.path) for one in found}
     copies = find_copies(db, places, target, new_path if asked.folder else TOP, view) if asked.keep else {}
     # Files go first, so that the texts that show them find them in the new circle.
-    found.sort(key=lambda one: (one.kind != "file", one.begun))
+    found.sort(key=lambda one: (one.kind != "file", one.created_at))
     return replace(folder, items=tuple(found), copies=copies)
 
 

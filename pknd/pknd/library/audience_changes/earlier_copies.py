@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.paths import TOP
-from pkn_protocol.records.sources import copy_hash
+from pkn_protocol.records.sources import source_hash_of_copy
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.editing.copies import body_of
@@ -34,7 +34,7 @@ class EarlierCopy:
         """Say why the copy gets no update."""
         if self.state.is_trashed:
             return "the copy was deleted there"
-        if self.state.cleaned or self.has_drop:
+        if self.state.max_level or self.has_drop:
             return "words were erased in the copy"
         if self.base is None:
             return "a page of yours with that title is in the way"
@@ -52,7 +52,7 @@ def find_copies(
             state.is_trashed and state.trash.author == view.me and not state.ended
         )
 
-    originals, found = {copy_hash(item): item for item in places}, dict[Cid, EarlierCopy]()
+    originals, found = {source_hash_of_copy(item): item for item in places}, dict[Cid, EarlierCopy]()
     rows = db.execute(
         "SELECT record.id, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
         " WHERE circle = ? AND +shown AND source_hash NOT NULL"
@@ -81,10 +81,10 @@ def find_copies(
     by_name = defaultdict[bytes, list[ItemState]](list)
     for (cid,) in db.execute(query, (circle,)).fetchall() if len(found) < len(places) else ():
         if cid not in taken and (state := state_of(db, cid)).owner == view.me and counts(state):
-            for name in state.names if _is_within(state.path, within) else ():
+            for name in state.name_hashes if _is_within(state.path, within) else ():
                 by_name[name].append(state)
     for original in [state_of(db, item) for item in places if item not in found]:
-        namesakes = [one for name in original.names for one in by_name[name] if one.item not in taken]
+        namesakes = [one for name in original.name_hashes for one in by_name[name] if one.item not in taken]
         if copy := _unnamed_copy(db, original, places[original.item], namesakes):
             found[original.item] = copy
             taken.add(copy.state.item)
@@ -115,8 +115,8 @@ def _unnamed_copy(
             if any((one.title, one.excerpt) == (body.title, body.excerpt) for one in past):
                 return EarlierCopy(state, first)
     for state in namesakes:
-        is_in_place = (state.path or TOP, state.wording.title) == (place, original.wording.title)
-        if is_in_place or ((state.cleaned or state.ended) and original.names[0] in state.names):
+        is_in_place = (state.path or TOP, state.text_merge.title) == (place, original.text_merge.title)
+        if is_in_place or ((state.max_level or state.ended) and original.name_hashes[0] in state.name_hashes):
             return EarlierCopy(state, None)
     return None
 

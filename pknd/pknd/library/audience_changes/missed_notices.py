@@ -91,7 +91,7 @@ class MissedNotices:
             for held in held_versions(db, current - seen)
             if held.record.by == keys.device
         }
-        is_undone = cid in history.before(history.versions)
+        is_undone = cid in history.ancestors_of(history.versions)
         if is_undone or not own:
             return None
         edits, drafts, copies = MissedEdits(db, self._env, state.item, ()), [], []

@@ -13,7 +13,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, short_id
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.sources import copy_hash
+from pkn_protocol.records.sources import source_hash_of_copy
 from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_target
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
@@ -143,7 +143,7 @@ def plan_audience_change(
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot become a {kind} here", "edit it")
     state, merged = state_of(db, old), merged_text(db, files, held)
     by_admin = _is_by_admin(db, state, now, asked, people)
-    if state.wording.awaited and state.readable != state.heads:
+    if state.text_merge.awaited and state.readable_versions != state.heads:
         raise DomainError(
             ErrorCode.CONFLICT, "its newest text has not arrived", "try again when its writer is connected"
         )
@@ -210,7 +210,7 @@ def plan_audience_change(
         rank,
         erased,
         annexes,
-        copy_hash(old) if folder is not None and asked.keep else None,
+        source_hash_of_copy(old) if folder is not None and asked.keep else None,
         None if copy is None else copy.base,
     )
 
@@ -238,7 +238,7 @@ def _is_by_admin(
     if not (asked.others or asked.keep):
         raise DomainError(
             ErrorCode.UNCONFIRMED,
-            f"moving {state.wording.title!r} erases other people's work in its team",
+            f"moving {state.text_merge.title!r} erases other people's work in its team",
             "answer on a terminal, or add --others; --keep makes a copy instead",
         )
     return True

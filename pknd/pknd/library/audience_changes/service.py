@@ -130,7 +130,7 @@ class ItemReaders:
         for state in folder.items:
             if (copy := folder.copies.get(state.item)) and copy.obstacle(people):
                 continue
-            with or_leave(state.item, state.wording.title):
+            with or_leave(state.item, state.text_merge.title):
                 plan, _ = await self._planned(cid_text(state.item), request, folder)
                 if await asyncio.to_thread(self._is_copied, plan):
                     current += 1

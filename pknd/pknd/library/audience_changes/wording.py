@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
-from pkn_protocol.amounts import count, pages_and_files, short_list
+from pkn_protocol.amounts import count, pages_and_files, summarise_names
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.readers import ReadersChanged
 from pkn_protocol.pages.erasures import PLACEHOLDER_TITLE
@@ -154,7 +154,7 @@ def _updates(
         yield f"you have copied {count(current, 'page')} there already, with no change since"
     for state in folder.items:
         if (copy := folder.copies.get(state.item)) and (reason := copy.obstacle(people)):
-            yield f'"{state.wording.title}" is left out, since {reason}'
+            yield f'"{state.text_merge.title}" is left out, since {reason}'
 
 
 def summary_of(
@@ -355,4 +355,4 @@ def _titles(items: Iterable[StoredRecord]) -> str:
 
 
 def _few(names: list[str]) -> str:
-    return short_list(names, _MAX_LISTED_NAMES)
+    return summarise_names(names, _MAX_LISTED_NAMES)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.file_formats import LAID_OUT
+from pkn_protocol.file_formats import STRUCTURED_SUFFIXES
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
@@ -27,7 +27,7 @@ def excerpt_here(db: sqlite3.Connection, held: StoredRecord) -> str:
     """
     if not isinstance(item := held.record.body, Item):
         return ""
-    if (kind := document_of(held.record)) is not None and kind.suffixes[0] in LAID_OUT:
+    if (kind := document_of(held.record)) is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
         found = document_text(db, held.rowid, most=_READ_BYTES)
         if found is not None and (found.text or found.problem is Problem.EMPTY):
             return clipped(excerpt_of(found.text, item.title), limits.EXCERPT_BYTES)

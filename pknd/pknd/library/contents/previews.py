@@ -12,11 +12,11 @@ from typing import TypeVar
 from pkn_protocol.control.items import ItemDetail, TimedParagraph
 from pkn_protocol.control.recognition import NO_WORDS, READ, UNREADABLE, RecognitionOutcome
 from pkn_protocol.control.status import Alert
-from pkn_protocol.file_formats import LAID_OUT, PAGE_BREAK, suffix_of
+from pkn_protocol.file_formats import PAGE_BREAK, STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.records.recognised import SPEECH, Recognised, kind_of
+from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import document_of
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
@@ -60,7 +60,7 @@ class Media:
     async def layout(self, held: StoredRecord, *, retries: bool = True) -> Facts | None:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
         kind, key = document_of(held.record), held.record.id
-        if kind is None or kind.suffixes[0] not in LAID_OUT:
+        if kind is None or kind.suffixes[0] not in STRUCTURED_SUFFIXES:
             return None
         slot: Slot[Facts] = self._layouts.slot(key)
         if (found := slot.value) is None or (retries and found.problem is Problem.BUSY):
@@ -194,7 +194,7 @@ def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText,
     """Add the recognised words of a file to the details of an item that shows it."""
     if (held := get(db, file)) is None:
         return detail
-    words, kind, missing = stored_words(db, held.record), kind_of(held.record), found.missing_text
+    words, kind, missing = stored_words(db, held.record), recognition_kind_of(held.record), found.missing_text
     if not detail.spoken:
         detail = replace(detail, recognition=_outcome(job_of(db, held), words))
     if not words.parts:
@@ -206,11 +206,11 @@ def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText,
     if found.problem is None or found.problem in SCANS:
         missing = None if words.is_complete and not words.has_gaps else _PARTLY_RECOGNISED
     if detail.kind == "file":
-        detail = _with_text(detail, words.joined(kind, found.text), missing)
+        detail = _with_text(detail, words.to_text(kind, found.text), missing)
     return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
 
 
-def _outcome(job: RecognitionJob, words: Recognised) -> RecognitionOutcome | None:
+def _outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:
     """Tell what came of a file. Another computer may have read what this one could not."""
     if words.has_gaps or (job.problem and not words.is_complete):
         return RecognitionOutcome(UNREADABLE, job.problem or GAPS)

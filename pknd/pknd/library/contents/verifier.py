@@ -64,7 +64,7 @@ class Verifier:
                         continue
                     problem = str(lost)
                 if problem is not None:
-                    hint = _FETCH if NoticeCode.CONTENT_SPOILED.marks(problem) else _RESTORE
+                    hint = _FETCH if NoticeCode.CONTENT_SPOILED.matches(problem) else _RESTORE
                     bad.append(BadThing(cid_text(cid), title, problem, hint if lost is None else _PUT_BACK))
             return payloads, gone, bad  # `gone` counts old versions whose file is lost.
 

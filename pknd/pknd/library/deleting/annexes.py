@@ -16,11 +16,11 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.quotes import own_words
+from pkn_protocol.records.quotes import text_without_quote
 from pkn_protocol.records.targets import HANDLE_BYTES
-from pkn_protocol.sign_offs.marks import SignOff, age, sign_off_of
-from pkn_protocol.sign_offs.proof import SUFFIX
-from pkn_protocol.text.passages import squeezed
+from pkn_protocol.sign_offs.marks import SignOff, parse_sign_off, sign_off_sort_key
+from pkn_protocol.sign_offs.proof import PROOF_SUFFIX
+from pkn_protocol.text.passages import remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
@@ -87,12 +87,12 @@ def annex_drafts(
         versions = [one.record for one in held]
         label = "version " + " and ".join(str(number_of(db, one)) for one in versions)
         labels[frozenset(said[0].base)] = label
-        drafts += _proof(db, env, view, versions, said, f"Signatures on {label} of {state.wording.title}")
+        drafts += _proof(db, env, view, versions, said, f"Signatures on {label} of {state.text_merge.title}")
     remarks = shared_remarks(db, state, env.now())
     # The private history has the comments already.
-    if remarks and (audience != PRIVATE or any(map(sign_off_of, remarks))):
+    if remarks and (audience != PRIVATE or any(map(parse_sign_off, remarks))):
         now = current_text(db, env.store.files, old)
-        drafts.append(_listing(view, remarks, labels, state.wording.title, now.text if now else ""))
+        drafts.append(_listing(view, remarks, labels, state.text_merge.title, now.text if now else ""))
     written = {
         body_of(one.record).handle
         for one in annexes_of(db, new)
@@ -111,7 +111,7 @@ def kept_signatures(
     """Draft the asker's private files of the signatures on texts that a writer has deleted."""
     held, drafts = {one.record.id: one.record for one in saved if one.record.is_item}, list[UnsignedVersion]()
     for base, said in _by_text(
-        filter(None, (sign_off_of(one.record) for one in saved if one.is_current))
+        filter(None, (parse_sign_off(one.record) for one in saved if one.is_current))
     ).items():
         if all(cid in held for cid in base) and not all(get(db, cid) for cid in base):
             title = f"{body_of(held[base[0]]).title} (kept)"
@@ -140,7 +140,7 @@ def _proof(
     except DomainError:
         # The unsigned list still names the signers, and a move's plan has warned of this.
         return []
-    name = file_name(body_of(versions[0]).title, f"signatures{SUFFIX}")
+    name = file_name(body_of(versions[0]).title, f"signatures{PROOF_SUFFIX}")
     parsed = ParsedContent(
         ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
     )
@@ -159,20 +159,20 @@ def _listing(
 
     def said(comment: Comment) -> str:
         # A passage that the page no longer has may have been erased.
-        is_gone = comment.quote is not None and squeezed(comment.quote.exact) not in shown
-        return own_words(comment, comment.text) if is_gone else comment.text
+        is_gone = comment.quote is not None and remove_whitespace(comment.quote.exact) not in shown
+        return text_without_quote(comment, comment.text) if is_gone else comment.text
 
-    shown = squeezed(plain_prose(page))
+    shown = remove_whitespace(plain_prose(page))
     signers = [
         f"- {name(one.record)} {_ACTS[one.mark]} {labels.get(frozenset(one.base), 'a deleted version')},"
         f" {datetime.fromtimestamp(one.record.time / 1000, UTC).date()}\n"
-        for one in sorted(filter(None, map(sign_off_of, remarks)), key=age)
+        for one in sorted(filter(None, map(parse_sign_off, remarks)), key=sign_off_sort_key)
         if one.mark in _ACTS
     ]
     comments = [
         comment_section(one, said(one.body), name(one))
         for one in remarks
-        if isinstance(one.body, Comment) and not sign_off_of(one)
+        if isinstance(one.body, Comment) and not parse_sign_off(one)
     ]
     what = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
     title = clipped(f"{what} of {title}", TITLE_BYTES)

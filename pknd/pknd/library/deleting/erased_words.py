@@ -11,17 +11,17 @@ from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 
 from pkn_protocol.control.verdicts import mark_note
-from pkn_protocol.pages.history import VersionHistory, authors_of, body_of, merged_type
-from pkn_protocol.pages.rules import is_notice
+from pkn_protocol.pages.history import VersionHistory, authors_of, body_of, mergeable_type
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
-from pkn_protocol.records.quotes import THREAD_MARKS, own_words
+from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
 from pknd.library.versions.item_text import current_text
@@ -89,15 +89,15 @@ class ErasedWords:
         current = [cid for cid, one in self._saved.items() if one.record.is_item and one.is_current]
         # A version that does not count, or that a notice replaced, is in no current text.
         current += history.newest(one.id for one in self._retracted if one.id not in history.upto(current))
-        heads = sorted((cid for cid in current if self._text(cid)), key=history.age, reverse=True)
+        heads = sorted((cid for cid in current if self._text(cid)), key=history.sort_key, reverse=True)
         texts = {cid: self._as_written(history.versions[cid], self._text(cid) or "") for cid in heads}
         if len(heads) > 1:
-            wording = history.wording(heads, heads[0], lambda one: self._text(one.id) is not None)
+            wording = history.merge_heads(heads, heads[0], lambda one: self._text(one.id) is not None)
             with suppress(TooDifferent):
                 merged = run_merge(wording.plan, self._text).merged.text
-                texts = {heads[0]: merged} | {cid: texts[cid] for cid in wording.beside}
+                texts = {heads[0]: merged} | {cid: texts[cid] for cid in wording.unmerged}
         return [
-            (text, merged_type(history.versions[cid]) or "")
+            (text, mergeable_type(history.versions[cid]) or "")
             for cid, text in texts.items()
             if not _stripped(text.split("\n")) <= self._remaining
         ]
@@ -120,7 +120,7 @@ class ErasedWords:
 
     def comments(self) -> list[str]:
         current = (one for one in self.lost if not one.is_item and self._saved[one.id].is_current)
-        return [text for one in current if not sign_off_of(one) and (text := self._said(one))]
+        return [text for one in current if not parse_sign_off(one) and (text := self._said(one))]
 
     def hidden_comments(self) -> list[str]:
         """List the user's `<!-- -->` comments that were in deleted versions and are in no remaining one."""
@@ -137,7 +137,7 @@ class ErasedWords:
         for version in reversed(self._versions):
             payload, before = body_of(version).payload, self._ancestors(version)
             is_own = all(one.author == self._me or body_of(one).payload != payload for one in before)
-            is_file = self._saved[version.id].has_content and not merged_type(version)
+            is_file = self._saved[version.id].has_content and not mergeable_type(version)
             if is_file and is_own and payload not in known:
                 found.append(version)
                 known.add(payload)
@@ -153,7 +153,7 @@ class ErasedWords:
 
         The title must not reveal other people's erased words. Return None if no title is safe.
         """
-        live = [one.wording.title for one in self._states if self._is_complete and not one.ended]
+        live = [one.text_merge.title for one in self._states if self._is_complete and not one.ended]
         own = [self.own_field(one, body_of(one).title) for one in reversed(self._versions)]
         titles = (body_of(one).title for one in reversed(self._history.versions.values()))
         return next(filter(None, (*live, *own, *(one for one in titles if one in kept_text))), None)
@@ -199,7 +199,7 @@ class ErasedWords:
 
     def _is_lost(self, saved: Saved) -> bool:
         record = saved.record
-        is_automatic = record.is_item and (body_of(record).joined or is_notice(record))
+        is_automatic = record.is_item and (body_of(record).joined or is_move_notice(record))
         if saved.cause not in self._saved or (is_automatic and not self._is_heir(record)):
             return False
         if (cause := self.cause_of(record)).author != self._me:
@@ -247,13 +247,13 @@ class ErasedWords:
                 return False
             if self._me in authors_of(one.record) and one.borrowed is None:
                 waiting += one.record.replaces
-            elif one.record.is_item and merged_type(one.record) and self._text(cid) is None:
+            elif one.record.is_item and mergeable_type(one.record) and self._text(cid) is None:
                 return False
         return True
 
     def _ancestors(self, version: Record) -> list[Record]:
         held = self._history.versions
-        return [held[cid] for cid in self._history.before([version.id]) if cid in held]
+        return [held[cid] for cid in self._history.ancestors_of([version.id]) if cid in held]
 
     def _lines(self, version: Record) -> list[str]:
         body = body_of(version)
@@ -269,7 +269,7 @@ class ErasedWords:
                     StoredRecord(0, version, 0, False, False, b""),
                     most=SHOWN_TEXT_BYTES,
                 )
-                if version is not None and merged_type(version)
+                if version is not None and mergeable_type(version)
                 else None
             )
         return self._texts[cid]
@@ -278,11 +278,11 @@ class ErasedWords:
         body = remark.body
         if not isinstance(body, Comment):
             return body.note if isinstance(body, Share) else ""
-        text = own_words(body, self._as_written(remark, body.text))
+        text = text_without_quote(body, self._as_written(remark, body.text))
         if (patch := patch_of(remark)) is None:
             return (
                 ""
-                if body.mark in (ACCEPTED, DECLINED) or text in THREAD_MARKS.values()
+                if body.mark in (ACCEPTED, DECLINED) or text in THREAD_MARK_TEXTS.values()
                 else mark_note(text, body.mark)
             )
         # The rest of a suggestion quotes the page.

@@ -44,7 +44,9 @@ class Erasing:
         view = self._publisher.people
         state, held = await self._store.read(lambda db: (state_of(db, item), held_versions(db, versions)))
         own = tuple(
-            one.record for one in held if one.record.id in state.late and one.record.author == view.me
+            one.record
+            for one in held
+            if one.record.id in state.late_versions and one.record.author == view.me
         )
         # A writer's false level must not make colleagues delete their history.
         if own and may_edit(state, view) and await self._store.read(partial(is_level_proven, state=state)):

@@ -7,7 +7,7 @@ from itertools import islice
 from unicodedata import normalize
 
 from pkn_protocol.records.model import Comment, Quote, Record
-from pkn_protocol.text.passages import squeezed
+from pkn_protocol.text.passages import remove_whitespace
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.deleting.words import Words
 
@@ -66,4 +66,4 @@ def _places(text: str, words: Words, forms: Iterable[str]) -> Iterator[str]:
 
 def _letters(text: str) -> str:
     # The dots stand between the cells of a table.
-    return squeezed(normalize("NFC", text)).casefold().replace("·", "")
+    return remove_whitespace(normalize("NFC", text)).casefold().replace("·", "")

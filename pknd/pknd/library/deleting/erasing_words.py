@@ -9,14 +9,14 @@ from dataclasses import replace
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.losses import WordHit
 from pkn_protocol.control.sign_offs import SIGNATURES_TYPE
-from pkn_protocol.pages.history import body_of, merged_type
+from pkn_protocol.pages.history import body_of, mergeable_type
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Payload, Record, Share, Tagging
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import Placement, read_placement
-from pkn_protocol.records.recognised import is_part, read_part
+from pkn_protocol.records.recognised import is_recognised_part, read_part
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, check_proof
@@ -128,7 +128,9 @@ def find_words(
     found = [
         (
             one,
-            _in_record(words, one, texts.get(one.id), is_current=not one.is_item or one.id in state.readable),
+            _in_record(
+                words, one, texts.get(one.id), is_current=not one.is_item or one.id in state.readable_versions
+            ),
         )
         for one in (*(one.record for one in held), *remarks)
     ]
@@ -174,15 +176,15 @@ def _planned(
         )
     elif None in texts.values():
         problem = "some of its versions have not arrived, and were not searched; try again later"
-    current = [one for one in versions if one.id in state.readable]
-    if any(words.are_in(texts[one.id]) and merged_type(one) is None for one in current):
+    current = [one for one in versions if one.id in state.readable_versions]
+    if any(words.are_in(texts[one.id]) and mergeable_type(one) is None for one in current):
         if state.is_attached and all(body_of(one).annex for one in current):
             note = "erases this file of signatures whole, since a signed text cannot be changed"
             return Finding(replace(erase_item(db, state), notes=(note,)))
         return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
     if not dropped:
         return Finding(problem=problem)
-    written = [one for one in dropped if not is_part(one)]
+    written = [one for one in dropped if not is_recognised_part(one)]
     told = [f"erases {described(db, written, view)}"] if written else []
     told += [_FILE_HAS_THEM] if len(written) < len(dropped) else []
     plan = Erasure(
@@ -194,7 +196,7 @@ def _planned(
         preconditions=(same_remarks(db, state.item),),
     )
     # Its base is gone, and no record names the words that it missed. So no line of a late edit is safe.
-    if late := [one for one in versions if one.id in state.late]:
+    if late := [one for one in versions if one.id in state.late_versions]:
         warning = (
             f"an edit by {writers(late, view)} missed an earlier erasure, and goes too; only its writer keeps"
             " its new lines, unless you have copied them from the history"
@@ -202,12 +204,12 @@ def _planned(
         plan = replace(plan, notes=(*plan.notes, warning))
     if not current:
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
-    beside = {one.id: texts[one.id] or "" for one in current if one.id in state.wording.beside}
+    beside = {one.id: texts[one.id] or "" for one in current if one.id in state.text_merge.unmerged}
     past = set[Cid]()
     if beside:
         history = history_of(db, state)
         # Not the common past: a colleague may have brought one of its lines back on purpose.
-        past = history.upto(state.wording.merged) - history.upto(beside)
+        past = history.upto(state.text_merge.merged) - history.upto(beside)
     version = _clean_version(db, files, state, words, view, beside, [texts.get(one) or "" for one in past])
     notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
@@ -225,7 +227,7 @@ def _cleaned_words(
         replace(
             part,
             paragraphs=tuple(one._replace(text=words.cleaned(one.text)) for one in part.paragraphs),
-            cleaned=part.cleaned + 1,
+            erasures=part.erasures + 1,
             reading=stored.reading,
         )
         for part in stored.parts
@@ -251,9 +253,9 @@ def _is_unread(db: sqlite3.Connection, held: StoredRecord) -> bool:
 
 def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
     """Select the versions whose changes are not yet in the text that readers see."""
-    if not versions or not (state.wording.awaited or state.late):
+    if not versions or not (state.text_merge.awaited or state.late_versions):
         return []
-    past = history_of(db, state).upto(state.readable)
+    past = history_of(db, state).upto(state.readable_versions)
     return [one for one in versions if one.id not in past]
 
 
@@ -272,13 +274,13 @@ def _clean_version(
     Lines that only those texts have are appended to the new version, so that they are not lost.
     Lines of the current text's `earlier` versions are not: somebody has changed or deleted them since.
     """
-    now = read_wording(db, files, state.wording)
+    now = read_wording(db, files, state.text_merge)
     text = None
     if now is not None:
         text = _with_lines(now.own_text(db, files, view.me), list(beside.values()), earlier, words)
         text = words.cleaned(with_ids(text, _linked_by_words(db, now, words)), now.media_type)
-    tags = tuple(tag for tag in state.wording.tags if not words.are_in(tag))
-    request = EditRequest(text=text, title=words.cleaned(state.wording.title) or GAP, tags=tags)
+    tags = tuple(tag for tag in state.text_merge.tags if not words.are_in(tag))
+    request = EditRequest(text=text, title=words.cleaned(state.text_merge.title) or GAP, tags=tags)
     draft_of = rewritten(db, state, view, request)
 
     def draft(store: Store) -> UnsignedVersion:
@@ -288,7 +290,7 @@ def _clean_version(
             parsed.name and words.cleaned(parsed.name),
             None if words.are_in(parsed.url) else parsed.url,
         )
-        merged = made.replaces[: len(state.wording.merged)]
+        merged = made.replaces[: len(state.text_merge.merged)]
         replaces = tuple(dict.fromkeys((*merged, *beside, *made.replaces)))
         return replace(made, parsed=replace(parsed, name=name, url=url), replaces=replaces[:REPLACES])
 

@@ -6,7 +6,7 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
-from pkn_protocol.text.gaps import ADDRESS_GAP, ESCAPED_GAP, FRONT_MATTER, GAP, ROUND_GAP
+from pkn_protocol.text.gaps import ESCAPED_GAP, FRONT_MATTER, GAP, PARENTHESISED_GAP, URL_ENCODED_GAP
 from pknd.formats.capture.syntax.blocks import Kind
 from pknd.formats.capture.syntax.code import CODE, stretches_of
 from pknd.formats.capture.syntax.extensions import is_in_address
@@ -20,15 +20,15 @@ def markdown_gaps(text: str, pieces: Sequence[tuple[int, int]]) -> Iterator[tupl
     """Yield the replacements for the sorted `pieces` of a text."""
     verbatim = [(begin, end, GAP) for begin, end, kind in stretches_of(text) if kind in (*CODE, Kind.HTML)]
     links = [
-        (one.begin, one.end, ROUND_GAP if one.form is LinkForm.WIKI else ADDRESS_GAP)
+        (one.begin, one.end, PARENTHESISED_GAP if one.form is LinkForm.WIKI else URL_ENCODED_GAP)
         for one in found_links(text)
     ]
-    fields = [(*found.span(), ROUND_GAP)] if (found := FRONT_MATTER.match(text)) else []
+    fields = [(*found.span(), PARENTHESISED_GAP)] if (found := FRONT_MATTER.match(text)) else []
     starts, done = {begin for begin, _ in pieces}, 0
     for begin, end in pieces:
         gap = _gap_at(fields, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
         if gap or is_in_address(text, begin):
-            yield begin, (done := end), gap or ADDRESS_GAP
+            yield begin, (done := end), gap or URL_ENCODED_GAP
             continue
         # Between a letter and a bracket, a star is no emphasis. Beside an entity it is.
         if letter := _OPENING.search(text, max(begin - 4, done), begin):
@@ -46,7 +46,7 @@ def _gap_at(stretches: Sequence[tuple[int, int, str]], at: int) -> str | None:
 def _in_prose(before: str, following: str) -> str:
     opening = before.rfind("[")
     if opening > before.rfind("]"):
-        return ROUND_GAP if before.startswith("[^", opening) else ESCAPED_GAP
+        return PARENTHESISED_GAP if before.startswith("[^", opening) else ESCAPED_GAP
     is_first = not any(map(str.isalpha, before.rpartition("\n")[2]))
     is_link = before.endswith("]") or following in ("(", "[") or (following == ":" and is_first)
     # A backslash, as in a path, would escape the bracket and vanish.

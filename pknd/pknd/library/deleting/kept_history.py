@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import is_notice
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
@@ -32,7 +32,7 @@ def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[StoredRec
     old = [
         one
         for one in versions(db, item)
-        if one.shown and one.record.id not in heads and not is_notice(one.record)
+        if one.shown and one.record.id not in heads and not is_move_notice(one.record)
     ]
     return old, list(remarks_on(db, item, now=now).comments)
 
@@ -50,9 +50,9 @@ def history_drafts(
         if isinstance(one.record.body, Comment)
     ]
     found = versions(db, item)
-    numbers = version_numbers(found, item, state_of(db, item).late)
+    numbers = version_numbers(found, item, state_of(db, item).late_versions)
     for one in found:
-        if one.shown and not is_notice(one.record):
+        if one.shown and not is_move_notice(one.record):
             parsed = stored_text(db, files, one.record)
             text = "(no text on this machine)" if parsed is None else parsed.text or ""
             sections.append(

@@ -147,7 +147,9 @@ class KeptWords:
             return None
         missed = edits.plan_drafts()
         if not saved:
-            return _Plan(_no_further_erasure(db, item, ()), keys.author, [], [], {}, missed, edits.state.late)
+            return _Plan(
+                _no_further_erasure(db, item, ()), keys.author, [], [], {}, missed, edits.state.late_versions
+            )
         words = ErasedWords(
             db, self._env.store.files, saved, keys.author, keys.device, edits.find_safe(missed)
         )
@@ -163,7 +165,7 @@ class KeptWords:
             [(draft, copy) for draft, copy in found if copy is not None],
             borrowed,
             missed,
-            edits.state.late,
+            edits.state.late_versions,
             edits.has_moved,
             edits.find_stranded(self._publisher.people),
         )
@@ -198,7 +200,7 @@ def _has_remaining_texts(db: sqlite3.Connection) -> bool:
         ]
         if any(one.about and get(db, one.about) is None for one in drops):
             return False
-        if drops and state_of(db, item).wording.awaited:
+        if drops and state_of(db, item).text_merge.awaited:
             return False
         if (successor := new_item_of(db, item)) is not None:
             has_text = knowledge(db, successor).has_text

@@ -14,10 +14,10 @@ from pkn_protocol.pages.history import authors_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.referrals import status_of
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.sign_offs.marks import parse_sign_off
 from pknd.library.versions.editors import is_admin
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import COLUMNS, held_of_row
@@ -31,12 +31,12 @@ _MARKS = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "requests"}
 def losses_of(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
     """Count what is lost with some versions and remarks."""
     things, ids = set[tuple[str, Cid]](), {record.id for record in records}
-    for record in filterfalse(is_part, records):
+    for record in filterfalse(is_recognised_part, records):
         if status_of(record) is not None:
             continue
         if record.is_item:
             things.add(("versions", record.id))
-        elif (said := sign_off_of(record)) is None:
+        elif (said := parse_sign_off(record)) is None:
             things.add(("comments" if record.kind == "comment" else "remarks", name_of(record)))
         elif said.mark in _MARKS:
             things.add((_MARKS[said.mark], said.request))

@@ -13,8 +13,8 @@ from urllib.parse import quote
 
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.live.drafts import Content
-from pkn_protocol.pages.history import VersionHistory, body_of, merged_type
+from pkn_protocol.live.drafts import DraftContent
+from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type
 from pkn_protocol.pages.missed import MissedEdit, find_missed_edits
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of, inserted, read_insertions
@@ -86,10 +86,10 @@ class MissedEdits:
     @property
     def is_undecided(self) -> bool:
         """Whether a version of the user may turn out late, once the version that stays has arrived."""
-        if self.state.cleaned <= self.state.level:
+        if self.state.max_level <= self.state.level:
             return False
         followed = self._history.upto(
-            drop.about for drop in self._drops if drop.about and drop.cleaned == self.state.cleaned
+            drop.about for drop in self._drops if drop.about and drop.cleaned == self.state.max_level
         )
         return any(
             version.by == self._env.keys.device and version.id not in followed for version in self._held
@@ -100,7 +100,10 @@ class MissedEdits:
         if self._successor is not None:
             missed = new = (self._lost.keys() & history.versions.keys()) - self._seen
         else:
-            missed, new = set(self.state.late), {held.record.id for held in late_versions(db, undrafted=True)}
+            missed, new = (
+                set(self.state.late_versions),
+                {held.record.id for held in late_versions(db, undrafted=True)},
+            )
         edits = find_missed_edits(history, missed, self._seen, keys.author, keys.device)
         return [draft for edit in edits if edit.head in new and (draft := self.draft_of(edit))]
 
@@ -117,7 +120,7 @@ class MissedEdits:
             if file and state_of(db, file).is_attached:
                 _, mark, fragment = file_name(link).partition("#")
                 files[file_name(link)] = cid_text(file) + mark + quote(fragment, safe="%&,:=")
-        level = level_of(db, self.state, [edit.head]) if self.state.late else 0
+        level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
         base = Base(self.state.item, edit.bases, level, start)
         present = replace(present, text=with_ids(present.text, files))
         return PrivateDraft(cid_text(edit.head), base, present, self._env.now(), Cause.LATE, edit.versions)
@@ -156,24 +159,26 @@ class MissedEdits:
                 )
         return stranded
 
-    def _content(self, versions: Sequence[Cid]) -> Content | None:
+    def _content(self, versions: Sequence[Cid]) -> DraftContent | None:
         """Merge some versions. A single one gets the user's hidden comments back."""
         if not versions or any(self._text(cid) is None for cid in versions):
             return None
         if len(versions) == 1:
             body, text = body_of(self._history.versions[versions[0]]), self._text(versions[0]) or ""
             data = inserted(text.encode(), read_insertions(self._hidden(versions[0])))
-            return Content(body.title, body.tags, data.decode("utf-8", "replace"))
-        wording = self._history.wording(
+            return DraftContent(body.title, body.tags, data.decode("utf-8", "replace"))
+        wording = self._history.merge_heads(
             versions, versions[0], lambda version: self._text(version.id) is not None
         )
         with suppress(TooDifferent):
-            if not wording.beside:
-                return Content(wording.title, wording.tags, run_merge(wording.plan, self._text).merged.text)
+            if not wording.unmerged:
+                return DraftContent(
+                    wording.title, wording.tags, run_merge(wording.plan, self._text).merged.text
+                )
         return None
 
     def _text(self, cid: Cid) -> str | None:
-        if (version := self._history.versions.get(cid)) is None or not merged_type(version):
+        if (version := self._history.versions.get(cid)) is None or not mergeable_type(version):
             return None
         return read_text(
             self._db,

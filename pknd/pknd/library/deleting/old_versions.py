@@ -13,11 +13,11 @@ from pkn_protocol.control.references import split_version
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import names_of
+from pkn_protocol.pages.rules import name_hashes_of
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.limits import FORMER_NAMES
+from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.targets import former_names
+from pkn_protocol.records.targets import split_former_names
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
@@ -161,13 +161,16 @@ class OldVersions:
         if len(state.heads) != 1:
             step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
             raise DomainError(ErrorCode.CONFLICT, f"it has {len(state.heads)} current versions", step)
-        if state.readable != state.heads:
+        if state.readable_versions != state.heads:
             raise DomainError(ErrorCode.UNREACHABLE, "its newest text has not arrived", "try again later")
-        head = next(one for one in found if one.record.id == state.lead)
+        head = next(one for one in found if one.record.id == state.main_head)
         body, is_own = body_of(head.record), head.record.author == view.me
         own = [one.record for one in reversed(found) if one.record.author == view.me]
         old, warnings = unsigned(db, state, view, [one for one in own if one.id != head.record.id])
-        keeps_names = set(state.names[:FORMER_NAMES]) <= {*names_of(body), *former_names(body.formerly)}
+        keeps_names = set(state.name_hashes[:MAX_FORMER_NAMES]) <= {
+            *name_hashes_of(body),
+            *split_former_names(body.formerly),
+        }
         # Readers who do not see the author of the current version would be left without a text.
         if self._shares_comments(db, head) or (old and not keeps_names) if is_own else old:
             old, warnings = unsigned(db, state, view, own)

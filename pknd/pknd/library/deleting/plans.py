@@ -11,7 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
-from pkn_protocol.pages.history import VersionHistory, body_of, merged_type
+from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
@@ -116,12 +116,12 @@ class Erasure:
     def raises_level(self) -> bool:
         """Whether it erases words from the history, so that the edits which miss it are late."""
         versions = (record.id for record in self.dropped if record.is_item)
-        return self.act is Act.CLEANED and not set(self.state.late).issuperset(versions)
+        return self.act is Act.CLEANED and not set(self.state.late_versions).issuperset(versions)
 
     @property
     def lost(self) -> list[Record]:
         """The records whose content is lost: all erased ones, except versions copied into the new version."""
-        taken = () if self.version is None or self.is_whole else self.state.readable
+        taken = () if self.version is None or self.is_whole else self.state.readable_versions
         return [one for one in self.dropped if one.id not in taken]
 
     @property
@@ -146,7 +146,7 @@ def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool
 def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item has versions that this machine neither holds nor knows to be erased."""
     held = [one.record for one in records_of(db, item) if one.record.is_item]
-    named = {item, *(cid for one in held for cid in one.replaces), *state_of(db, item).expected}
+    named = {item, *(cid for one in held for cid in one.replaces), *state_of(db, item).missing_replaced}
     return bool(named - {one.id for one in held} - dropped_versions(db, item))
 
 
@@ -234,28 +234,28 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
     A text merged from concurrent versions is saved as a new version, since their ancestor may get deleted.
     """
     state = plan.state
-    if plan.raises_level and len(state.wording.merged) == 1 and _has_own_text(db, state):
+    if plan.raises_level and len(state.text_merge.merged) == 1 and _has_own_text(db, state):
         # A colleague may have merged the current version with one that has the words. That must be late.
         copy = rewritten(db, state, view, EditRequest())
         return replace(plan, version=lambda store: copy(store).with_fields(joined=True))
-    if len(state.wording.merged) < 2:
-        return replace(plan, about=next(iter(state.wording.merged), None))
+    if len(state.text_merge.merged) < 2:
+        return replace(plan, about=next(iter(state.text_merge.merged), None))
     return replace(plan, version=rewritten(db, state, view, EditRequest()))
 
 
 def _has_own_text(db: sqlite3.Connection, state: ItemState) -> bool:
     """Tell whether an item's text is on this machine, and can get a next version."""
-    held = get(db, state.wording.merged[0])
+    held = get(db, state.text_merge.merged[0])
     if held is None or state.ended or new_item_of(db, state.item):
         return False
-    return merged_type(held.record) is not None and is_complete(db, held.rowid)
+    return mergeable_type(held.record) is not None and is_complete(db, held.rowid)
 
 
 def rewritten(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
 ) -> Callable[[Store], UnsignedVersion]:
     """Prepare an edit of the item's current text. Return a function that builds the new version's draft."""
-    lead = None if state.lead is None else get(db, state.lead)
+    lead = None if state.main_head is None else get(db, state.main_head)
     if lead is None:
         raise DomainError(ErrorCode.CONFLICT, "it has no current version")
 
@@ -305,7 +305,7 @@ def _trash(state: ItemState, view: PeopleView) -> Erasure:
 
 def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure:
     """Plan to trash an item and erase the user's own old versions, which is all that a non-admin may do."""
-    versions, merged = _versions(db, state), state.wording.merged
+    versions, merged = _versions(db, state), state.text_merge.merged
     past = history_of(db, state).upto(merged).difference(merged if len(merged) == 1 else ())
     own, spared = unsigned(
         db, state, view, [one for one in versions if one.author == view.me and one.id in past]
@@ -339,7 +339,7 @@ def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Er
     if spared and not own:
         raise DomainError(ErrorCode.NOT_YOURS, SIGNED_STAYS)
     notes = [f"takes back only your {losses_of(db, own).words()}, for all members; the rest stays"]
-    if any(one.id in state.readable for one in own):
+    if any(one.id in state.readable_versions for one in own):
         notes.append("its text goes back to an earlier version, with any words that you took out")
     notes += _note_on_quotes(db, state, view)
     return Erasure(state, Act.TAKEN_BACK, own, notes=tuple(notes), warnings=spared) if own else None

@@ -21,7 +21,7 @@ from pkn_protocol.control.work import (
     RetractRequest,
     RetractSummary,
 )
-from pkn_protocol.pages.rules import MOVED
+from pkn_protocol.pages.rules import MOVED_FIELD
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
@@ -168,7 +168,9 @@ class Retracting:
     async def _undo_audience_change(self, item: Cid) -> None:
         """Undo an import's change to an item's audience, by restoring the original for its old readers."""
         store = self._env.store
-        notices, was = await store.read(lambda db: (notices_before(db, item), state_of(db, item).was))
+        notices, was = await store.read(
+            lambda db: (notices_before(db, item), state_of(db, item).earlier_items)
+        )
         for notice in notices:
             if notice.record.item_id in was[:1]:
                 draft = await asyncio.to_thread(restored_draft, store, notice, self._people.view)
@@ -248,7 +250,7 @@ class Retracting:
         if moved and name_in(audience or "") is not None:
             extra |= _move_fields(db, item)
         if moved and (to == PRIVATE or is_private_now(db, item)):
-            extra[MOVED] = True
+            extra[MOVED_FIELD] = True
         precondition = same_heads(state_of(db, item))
         return retraction_draft(
             audience, item, precondition, extra=extra, in_transaction=self.remembering(db, item)

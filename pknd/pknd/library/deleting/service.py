@@ -29,7 +29,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import annexes_of
@@ -284,7 +284,7 @@ class Deleting:
                 retracted.append(held)
                 return
             ref = cid_text(state.item if record.is_item else name_of(record))
-            title = record.body.text if isinstance(record.body, Comment) else state.wording.title
+            title = record.body.text if isinstance(record.body, Comment) else state.text_merge.title
             deletions[ref] = _Target(ref, title, plan, partial(plan_whole, held=held))
 
         for ref in request.items:
@@ -338,7 +338,7 @@ class Deleting:
         view = self._publisher.people
 
         def decide(state: ItemState) -> _File:
-            told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
+            told = partial(AttachmentOutcome, cid_text(state.item), state.text_merge.title)
             gone = told("retracted", "is erased with the last version that showed it")
             if not is_only_attached(db, state):
                 return told(
@@ -364,7 +364,7 @@ class Deleting:
         view, found = self._publisher.people, list[_File]()
         for held in (one for page in pages for one in annexes_of(db, page)):
             state = state_of(db, held.record.item_id)
-            told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
+            told = partial(AttachmentOutcome, cid_text(state.item), state.text_merge.title)
             is_proof = held.record.kind == "file"
             if erases_others and is_admin(state, view):
                 found.append((told(RETRACTED, "is erased with its page"), erase_item(db, state)))
@@ -416,7 +416,7 @@ def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
             said += warn_of_undoing(db, view, circle)
         if not others:
             continue
-        if authors := {one.author for one in others if not is_part(one)} & view.members(circle):
+        if authors := {one.author for one in others if not is_recognised_part(one)} & view.members(circle):
             said.append(
                 f"a writer whose words go keeps them in a private note; that may be {view.listed(authors)}"
             )

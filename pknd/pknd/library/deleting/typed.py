@@ -49,7 +49,7 @@ def typed_text(tree: StepTree, tip: bytes, is_wanted: Callable[[Batch], bool], r
 
 def all_text(tree: StepTree) -> list[str]:
     """List a draft's starting text, and the passages that its writers have typed."""
-    tips = filter(None, (tree.head, tree.loose()))
+    tips = filter(None, (tree.head, tree.find_unmerged_tip()))
     typed = (text for tip in tips for text in _replayed(tree.batches(tree.branch(tip)), lambda _: True, str))
     return [tree.start.title, *tree.start.tags, tree.start.text, *typed]
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Sequence
 from functools import partial
 from hashlib import blake2b
 
-from pkn_protocol.amounts import count, short_list
+from pkn_protocol.amounts import count, summarise_names
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.losses import ELSEWHERE, INSIDE_WORDS, NOT_CLEANED, WordHit, WordsLeft
 from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest
@@ -120,14 +120,14 @@ class WordSearch:
             if titles
         )
         return [*self._problems, *unread] + [
-            _REASONS[reason].format(place=place, titles=short_list(list(titles), _MAX_LISTED_TITLES))
+            _REASONS[reason].format(place=place, titles=summarise_names(list(titles), _MAX_LISTED_TITLES))
             for (reason, place), titles in groups.items()
         ]
 
     def _search_items(self, db: sqlite3.Connection, items: Sequence[Cid]) -> None:
         for state in (state_of(db, item) for item in items):
             found = find_words(db, self._store.files, state, self._words, self._view)
-            ref, title = cid_text(state.item), self._words.cleaned(state.wording.title)
+            ref, title = cid_text(state.item), self._words.cleaned(state.text_merge.title)
             if (
                 self._goes(ref, title, state.circle or "", found, can_go=found.plan is not None)
                 and found.plan
@@ -146,9 +146,9 @@ class WordSearch:
             if circle is None or circle not in self._searched:
                 continue
             texts = (
-                draft.present.whole,
+                draft.present.full_text,
                 draft.fields.get("message"),
-                base.content.whole if base and base.content else None,
+                base.content.full_text if base and base.content else None,
             )
             found = hits_in(self._words, [("draft", text) for text in texts])
             ref, title = (
@@ -171,7 +171,7 @@ class WordSearch:
             state, ref = state_of(db, row.item), cid_text(row.item)
             if state.circle in self._searched and ref not in cleaned and (tree := read_tree(db, row.number)):
                 found = hits_in(self._words, [("draft", text) for text in all_text(tree)])
-                title = f"{self._words.cleaned(state.wording.title)} (draft)"
+                title = f"{self._words.cleaned(state.text_merge.title)} (draft)"
                 self._goes(ref, title, state.circle or "", found, can_go=False)
                 if found.hits:
                     self._problems.append(

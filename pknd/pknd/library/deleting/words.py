@@ -10,7 +10,7 @@ from unicodedata import category, normalize
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.gaps import ANY_GAP, GAP
-from pkn_protocol.text.passages import UNSPACED, squeezed
+from pkn_protocol.text.passages import UNSPACED_RANGES, remove_whitespace
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import MARKDOWN
@@ -22,7 +22,7 @@ from pknd.library.deleting.gaps import markdown_gaps
 _MIN_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
-_UNBOUNDED = lazy_pattern(f"[{UNSPACED}\u1100-\u11ff\uac00-\ud7a3]")
+_UNBOUNDED = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]")
 """Scripts in which no space ends a name. Korean appends its particles."""
 _ALIKE = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
 _WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
@@ -50,12 +50,12 @@ class Words:
     """
 
     def __init__(self, typed: str, *, inside: bool = False) -> None:
-        if len(squeezed(typed)) < _MIN_CHARS:
+        if len(remove_whitespace(typed)) < _MIN_CHARS:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "the words are too short", f"give {_MIN_CHARS} or more characters"
             )
         self.typed = typed
-        self._are_letters = all(category(char)[0] in "LM" for char in squeezed(typed))
+        self._are_letters = all(category(char)[0] in "LM" for char in remove_whitespace(typed))
         self.are_whole = self._are_letters and not inside
         forms = dict.fromkeys(normalize(form, typed) for form in ("NFC", "NFD"))
         # An address has a plus, a hyphen or an underscore for a space.

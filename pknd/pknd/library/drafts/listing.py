@@ -6,7 +6,7 @@ import sqlite3
 from contextlib import suppress
 
 from pkn_protocol.control.drafts import Draft
-from pkn_protocol.live.drafts import Content
+from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.text.matching import TooDifferent
@@ -31,7 +31,7 @@ def difference(before: str, after: str) -> str:
 
 
 def described(db: sqlite3.Connection, draft: PrivateDraft, page: Page | None, view: PeopleView) -> Draft:
-    start, present = (draft.base and draft.base.content) or Content(), draft.present
+    start, present = (draft.base and draft.base.content) or DraftContent(), draft.present
     writers = point_of(draft).writers(view.me, page.published if page else {})
     return Draft(
         draft.id,
@@ -56,7 +56,7 @@ def unsaved_trees(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
 
 
 def described_tree(row: DraftRow, page: Page, view: PeopleView) -> Draft:
-    title, audience = page.state.wording.title, _audience(page, view)
+    title, audience = page.state.text_merge.title, _audience(page, view)
     return Draft(f"{STEPS}{row.number}", cid_text(row.item), title, audience, row.time, Cause.TYPED.value)
 
 

@@ -6,8 +6,8 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from pkn_protocol.live.batches import Batch, joined
-from pkn_protocol.live.drafts import Content
+from pkn_protocol.live.batches import Batch, merge_clocks
+from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
@@ -67,19 +67,19 @@ def _ending(db: sqlite3.Connection, env: Environment, item: Cid) -> tuple[Record
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
     order = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     states = [state_of(db, one) for one in (*later_items(db, item), item)]
-    title = next((one.wording.title for one in states if one.heads and not one.ended), None)
+    title = next((one.text_merge.title for one in states if one.heads and not one.ended), None)
     # An admin who erases a whole page here means its draft too.
     is_meant = title is None and order is not None and (order.kind, order.by) == (DROP, env.keys.device)
     return order, title, is_meant
 
 
-def known_start(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -> Content | None:
+def known_start(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -> DraftContent | None:
     """Find the text that a draft began with. Release 0.4 kept it only in the tree of a shared draft."""
     if base.content is not None:
         return base.content
     for start in (one.tree.start for one in load_drafts(db, base.item)):
         if set(start.versions) == set(base.versions):
-            return Content(start.title, tuple(start.tags), start.text)
+            return DraftContent(start.title, tuple(start.tags), start.text)
     # The typing up to this text is kept from its steps.
     since = note_of(draft).get("since")
     return replace(draft.present, text=since) if isinstance(since, str) else None
@@ -100,7 +100,9 @@ def keep_rest(
     if is_meant or not (is_mixed or draft_files(db, draft.id)):
         return
     name = rest_id(draft)
-    present, cause = (draft.present, Cause.MIXED) if is_mixed else (Content("Files of a draft"), Cause.FILES)
+    present, cause = (
+        (draft.present, Cause.MIXED) if is_mixed else (DraftContent("Files of a draft"), Cause.FILES)
+    )
     if (old := private_draft(db, name)) is None or not old.stamp:
         rest = PrivateDraft(name, None, present, env.now(), cause, place="/write", fields={"to": PRIVATE})
         put_private_draft(db, rest)
@@ -123,11 +125,11 @@ def typed_in_trees(db: sqlite3.Connection, env: Environment, page: Page, numbers
     remaining = "\n".join(remaining_text(db, env.store.files, one) for one in (*later_items(db, item), item))
     passages: list[str] = []
     for draft in (one for one in load_drafts(db, item) if one.number in numbers):
-        published = joined((page.published, draft.published))
+        published = merge_clocks((page.published, draft.published))
 
         def is_wanted(batch: Batch, published: dict[bytes, int] = published) -> bool:
             return batch.author == me and not batch.is_in(published)
 
-        for tip in filter(None, (draft.tree.head, draft.tree.loose())):
+        for tip in filter(None, (draft.tree.head, draft.tree.find_unmerged_tip())):
             passages += typed_text(draft.tree, tip, is_wanted, remaining)
     return list(dict.fromkeys(passages))

@@ -8,8 +8,8 @@ from contextlib import suppress
 from dataclasses import replace
 from enum import Enum, auto
 
-from pkn_protocol.live.batches import clock_in, covers, is_from
-from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words
+from pkn_protocol.live.batches import clock_covers, is_same_draft, read_draft_clock
+from pkn_protocol.live.drafts import DraftContent, find_added_passages, make_eraser, merge_draft
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -49,12 +49,14 @@ class Rebasing:
     def started(self, draft: PrivateDraft, base: Base, versions: tuple[Cid, ...]) -> Base:
         """Find the start of a form that names `versions`. `base` is the last one that its tab was told."""
         page, point = self.page, point_of(draft)
-        is_current = set(versions) == set(page.state.wording.merged)
+        is_current = set(versions) == set(page.state.text_merge.merged)
         if base.content is not None and self._is_outdated(base) and (point.clock or not is_current):
             return base
         # The start must have all that colleagues have published of the draft, in case that is erased.
-        clocks = {cid: clock_in(one) for cid, one in page.made.items() if is_from(one, point.key)}
-        made = [cid for cid, clock in clocks.items() if covers(point.clock, clock)]
+        clocks = {
+            cid: read_draft_clock(one) for cid, one in page.made.items() if is_same_draft(one, point.key)
+        }
+        made = [cid for cid, clock in clocks.items() if clock_covers(point.clock, clock)]
         if made and not note_of(draft).get("gone"):
             versions = (max(made, key=lambda cid: sum(clocks[cid].values())),)
         if (versions == base.versions and base.content is not None) or not (text := self._text(versions)):
@@ -83,9 +85,9 @@ class Rebasing:
             cause = Cause.ERASED if level > base.level or stood_in else Cause.DROPPED
         else:
             return self._after_publishing(draft, replace(base, level=level)), Fate.STANDS
-        if (now := read_wording(self._db, self._files, state.wording)) is None:
+        if (now := read_wording(self._db, self._files, state.text_merge)) is None:
             return draft, Fate.WAITS
-        has_risen = max(page.state.cleaned, level) > base.level or self._had_erased_words(base)
+        has_risen = max(page.state.max_level, level) > base.level or self._had_erased_words(base)
         if (since := point_of(draft).since) is not None:
             shared = self._merged(
                 draft, base.content, replace(draft.present, text=since), now, has_risen=has_risen
@@ -104,23 +106,27 @@ class Rebasing:
 
     def copy_brought_up(self, draft: PrivateDraft, origin: Base) -> tuple[PrivateDraft, Fate]:
         """Take out of a new text what it has copied from the page, and what is erased or restricted there."""
-        state, present, start = self.page.state, draft.present, origin.content or Content()
-        is_affected = self.page.is_gone or state.cleaned > min(origin.level, self.page.level)
+        state, present, start = self.page.state, draft.present, origin.content or DraftContent()
+        is_affected = self.page.is_gone or state.max_level > min(origin.level, self.page.level)
         if is_affected and self.page.is_arriving:
             return draft, Fate.WAITS
         if self.page.is_gone:
             fields = {"origin": "", "to": ""}
             if (new := self._successor()) is None:
-                present = Content(text="\n\n".join(own_words(start, present)))
+                present = DraftContent(text="\n\n".join(find_added_passages(start, present)))
             elif now := current_text(self._db, self._files, new):
                 has_risen = self._had_erased_words(origin)
-                present = present.cleaned(eraser(start, present, self._content(now), has_risen=has_risen))
+                present = present.cleaned(
+                    make_eraser(start, present, self._content(now), has_new_erasure=has_risen)
+                )
             elif (head := current_version(self._db, new)) and not is_complete(self._db, head.rowid):
                 return draft, Fate.WAITS
-        elif self.page.level > origin.level and (now := read_wording(self._db, self._files, state.wording)):
+        elif self.page.level > origin.level and (
+            now := read_wording(self._db, self._files, state.text_merge)
+        ):
             survivor = self._content(now)
             fields = {"origin": base_text(Base(state.item, now.ids, self.page.level, survivor))}
-            present = present.cleaned(eraser(start, present, survivor, has_risen=True))
+            present = present.cleaned(make_eraser(start, present, survivor, has_new_erasure=True))
         else:
             return draft, Fate.STANDS
         return replace(
@@ -133,9 +139,9 @@ class Rebasing:
         if start is not None and is_same(start, draft.present):
             return True
         comments = set(comments_in(draft.present.text)) - set(comments_in(start.text if start else ""))
-        if not (point.is_ahead or comments) and covers(self.page.published, point.own(self._me)):
+        if not (point.is_ahead or comments) and clock_covers(self.page.published, point.own(self._me)):
             return True
-        wording = self.page.state.wording
+        wording = self.page.state.text_merge
         if draft.base is None or draft.base.versions == wording.merged:
             return False
         now = read_wording(self._db, self._files, wording)
@@ -143,7 +149,7 @@ class Rebasing:
 
     def _is_outdated(self, base: Base) -> bool:
         state = self.page.state
-        if not self.page.is_gone and set(base.versions) == set(state.wording.merged):
+        if not self.page.is_gone and set(base.versions) == set(state.text_merge.merged):
             return False
         # The editor of a friend's page also starts from waiting edits, which go once they are taken in.
         is_missing = len(held_versions(self._db, base.versions)) < len(base.versions)
@@ -162,16 +168,16 @@ class Rebasing:
         if base.content is None or len(held_versions(self._db, draft.late)) == len(draft.late):
             return False
         added = set(draft.present.text.splitlines()) - set(base.content.text.splitlines())
-        now = read_wording(self._db, self._files, self.page.state.wording)
+        now = read_wording(self._db, self._files, self.page.state.text_merge)
         return now is not None and not added.isdisjoint(self._content(now).text.splitlines())
 
     def _after_publishing(self, draft: PrivateDraft, base: Base) -> PrivateDraft:
         """Keep only the typing beside the batches, once versions have these. Or lines would double."""
         point, state = point_of(draft), self.page.state
         since = point.since if point.is_ahead else draft.present.text
-        is_published = bool(point.clock) and covers(self.page.published, point.clock)
+        is_published = bool(point.clock) and clock_covers(self.page.published, point.clock)
         is_published = is_published and not shows_text_before(self._db, state, self.page.made)
-        now = read_wording(self._db, self._files, state.wording) if is_published else None
+        now = read_wording(self._db, self._files, state.text_merge) if is_published else None
         if now is None or since is None or base.content is None:
             return replace(draft, base=base)
         start = replace(base.content if point.is_ahead else draft.present, text=since)
@@ -196,23 +202,29 @@ class Rebasing:
         is_whole = [one.record.item_id for one in held] == [self.page.state.item] * len(versions)
         return text_of(self._db, self._files, held) if is_whole else None
 
-    def _content(self, text: ItemText) -> Content:
+    def _content(self, text: ItemText) -> DraftContent:
         own = text.own_text(self._db, self._files, self._me)
-        return Content(text.title, text.tags, own.replace("\r\n", "\n"))
+        return DraftContent(text.title, text.tags, own.replace("\r\n", "\n"))
 
     def _merged(
-        self, draft: PrivateDraft, start: Content | None, present: Content, now: ItemText, *, has_risen: bool
-    ) -> Content:
+        self,
+        draft: PrivateDraft,
+        start: DraftContent | None,
+        present: DraftContent,
+        now: ItemText,
+        *,
+        has_risen: bool,
+    ) -> DraftContent:
         """Merge the texts without their hidden comments, which could otherwise land in code and be read."""
 
-        def bare(content: Content) -> Content:
+        def bare(content: DraftContent) -> DraftContent:
             return replace(content, text=without_comments(content.text, now.media_type).replace("\r\n", "\n"))
 
-        texts = start and bare(start), bare(present), bare(Content(now.title, now.tags, now.text))
+        texts = start and bare(start), bare(present), bare(DraftContent(now.title, now.tags, now.text))
         late = [body_of(one.record) for one in held_versions(self._db, draft.late)]
         is_shared = point_of(draft).has_company or any(one.writers for one in late)
-        merged = merge_draft(*texts, has_risen=has_risen, is_shared=is_shared)
-        clean = eraser(*texts, has_risen=has_risen, is_shared=is_shared)
+        merged = merge_draft(*texts, has_new_erasure=has_risen, is_shared=is_shared)
+        clean = make_eraser(*texts, has_new_erasure=has_risen, is_shared=is_shared)
         return replace(merged, text=with_comments_of(clean(present.text), merged.text, now.media_type))
 
 
@@ -222,5 +234,5 @@ def origin_of(draft: PrivateDraft) -> Base | None:
     return None
 
 
-def is_same(one: Content, other: Content) -> bool:
+def is_same(one: DraftContent, other: DraftContent) -> bool:
     return (one.title, one.tags, one.text.rstrip()) == (other.title, other.tags, other.text.rstrip())

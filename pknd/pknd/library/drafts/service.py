@@ -11,7 +11,7 @@ from functools import partial
 from pkn_protocol.control.drafts import Draft, DraftList
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.live.batches import clock_of
-from pkn_protocol.live.drafts import Content, cleaned_like, own_words
+from pkn_protocol.live.drafts import DraftContent, erase_as_in_saved, find_added_passages
 from pkn_protocol.records.ids import Cid, cid_text, did_key
 from pkn_protocol.records.model import ENDED_ERASED
 from pkn_protocol.values import value_class
@@ -70,7 +70,7 @@ class Drafts:
         """The items with unpublished changes. Each view of a page asks, so they are kept in memory."""
         self._ended_at: dict[Cid, int] = {}
 
-    async def base_of(self, item: Cid, versions: tuple[Cid, ...], content: Content) -> Base:
+    async def base_of(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> Base:
         """Describe the text that an editor opens."""
 
         def level(db: sqlite3.Connection) -> int:
@@ -104,7 +104,9 @@ class Drafts:
         if (old := stored.private_draft(db, draft.id)) is not None:
             tab, writer = draft.stamp.partition(".")[0], old.stamp.partition(".")[0]
             if is_cleaned := writer == Cause.CLEANED and old.stamp != form.seen:
-                present = cleaned_like(draft.base.content if draft.base else None, draft.present, old.present)
+                present = erase_as_in_saved(
+                    draft.base.content if draft.base else None, draft.present, old.present
+                )
                 draft = replace(draft, present=present, fields={**draft.fields, "live": ""}, stamp=old.stamp)
             if is_cleaned or writer == tab or old.stamp == form.seen:
                 draft = replace(draft, cause=old.cause, late=old.late)
@@ -120,7 +122,7 @@ class Drafts:
             if (origin := origin_of(draft)) is not None:
                 copied = Rebasing(db, self._env.store.files, origin.item, self._env.keys.author)
                 draft, fate = copied.copy_brought_up(draft, origin)
-            return Outcome(draft, fate, is_spent=not draft.present.whole.strip())
+            return Outcome(draft, fate, is_spent=not draft.present.full_text.strip())
         rebasing = Rebasing(db, self._env.store.files, base.item, self._env.keys.author)
         start, page = rebasing.started(draft, base, versions or base.versions), rebasing.page
         draft, fate = rebasing.brought_up(replace(draft, base=start), start)
@@ -201,7 +203,7 @@ class Drafts:
         start = await self._env.store.read(lambda db: known_start(db, draft, base) if base else None)
         passages: list[str] = []
         if start is not None and not outcome.is_spent:
-            passages = await asyncio.to_thread(own_words, start, draft.present)
+            passages = await asyncio.to_thread(find_added_passages, start, draft.present)
 
         def delete(db: sqlite3.Connection) -> None:
             keep_rest(db, self._env, item, draft, is_mixed=start is None and not outcome.is_spent)

@@ -6,7 +6,7 @@ import sqlite3
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.live.batches import covers
+from pkn_protocol.live.batches import clock_covers
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base import log
@@ -118,7 +118,7 @@ class Sweeping:
             if not is_erased and (row in needed or self._live.is_open(item)):
                 continue
             # An erased version may have had its batches.
-            is_suspect = is_erased or (bool(page.erased) and not covers(published, row.published))
+            is_suspect = is_erased or (bool(page.erased) and not clock_covers(published, row.published))
             due = row.time + (_SAVING_MS if is_suspect else _GRACE_MS)
             delete = partial(delete_drafts, numbers=[row.number])
             if due > now or has_waiting_text:
@@ -196,6 +196,6 @@ def _is_passed(db: sqlite3.Connection, draft: PrivateDraft) -> bool:
         return False
     others = (one for one in stored.private_drafts(db, draft.base.item) if one.id != draft.id)
     return any(
-        covers(point_of(one).clock, point.clock) and comments <= set(comments_in(one.present.text))
+        clock_covers(point_of(one).clock, point.clock) and comments <= set(comments_in(one.present.text))
         for one in others
     )

@@ -15,7 +15,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, EditRequest, PublishRequest
-from pkn_protocol.pages.rules import ATTACHED
+from pkn_protocol.pages.rules import ATTACHED_FIELD
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Item, Record
@@ -185,7 +185,10 @@ class Attaching:
                 continue
             if (held := await self._store.read(partial(get, cid=cid))) is not None:
                 file = held.record
-                if (file.author, file.audience) == (suggestion.author, only_me) and ATTACHED in file.extra:
+                if (file.author, file.audience) == (
+                    suggestion.author,
+                    only_me,
+                ) and ATTACHED_FIELD in file.extra:
                     files[name] = file
             elif name in shown or (waits and is_fresh):
                 if waits:

@@ -15,7 +15,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.file_formats import WRITTEN, note_suffixes
+from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Record
@@ -57,7 +57,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get
 
-CONVERTIBLE = (*WRITTEN, *note_suffixes("html"))
+CONVERTIBLE = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
 _FETCH_SECONDS = 30.0
 

@@ -6,7 +6,7 @@ import sqlite3
 from dataclasses import replace
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.pages.rules import is_notice
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_values
 from pknd.base.errors import DomainError
@@ -30,11 +30,11 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 
     def plan(db: sqlite3.Connection) -> UnsignedVersion | Notice | None:
         held = get(db, version)
-        if held is None or len((state := state_of(db, held.record.item_id)).readable) < 2:
+        if held is None or len((state := state_of(db, held.record.item_id)).readable_versions) < 2:
             return None
         item, joined = cid_text(state.item), current_text(db, files, state.item)
         if joined is None or version not in joined.ids or len(joined.ids) < 2:
-            joined = _across_audience_change(db, files, held, held_versions(db, state.readable))
+            joined = _across_audience_change(db, files, held, held_versions(db, state.readable_versions))
         if joined is None or joined.conflicts:
             # Both versions stay current, so the file's next change meets the edit without marks.
             return Notice(
@@ -63,7 +63,7 @@ def _across_audience_change(
     # The item got other readers, and so a new id. The merge's base is a version under the old id.
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)
-    if came is None or came.record.item_id not in earlier or is_notice(came.record):
+    if came is None or came.record.item_id not in earlier or is_move_notice(came.record):
         return None
     others = [one for one in heads if one.record.id != new.record.id]
     base, edits, file = (text_of(db, files, part) for part in ([came], others, [new]))

@@ -90,7 +90,7 @@ async def place_items(
 
     def unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
         return [
-            UnmovedItem(cid_text(one.item), one.wording.title, obstacle(one, publisher.people) or AHEAD)
+            UnmovedItem(cid_text(one.item), one.text_merge.title, obstacle(one, publisher.people) or AHEAD)
             for one in (state_of(db, cid) for cid in items)
             if (one.path, one.position.rank) != (places[one.item].path, places[one.item].rank)
         ]

@@ -14,7 +14,7 @@ from functools import partial
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.text.ancestry import versions_in
+from pkn_protocol.text.ancestry import versions_in_plan
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.editing.restating import restated
@@ -67,7 +67,7 @@ class Joins:
             await self._join(states, limits)
             wait = min(self._due.values(), default=math.inf) - self._env.monotonic()
             # No topic signals the arrival of a text.
-            changed = commits if any(one.wording.awaited for one in states) else records
+            changed = commits if any(one.text_merge.awaited for one in states) else records
             await changed.wait(None if wait == math.inf else max(wait, 0), gather=_GATHER_SECONDS)
 
     def _limits(self) -> _Limits:
@@ -91,7 +91,7 @@ class Joins:
             turn = await store.read(partial(self._turn, state=state, limits=limits))
             if turn is None:
                 continue
-            heads, now = state.wording.merged, self._env.monotonic()
+            heads, now = state.text_merge.merged, self._env.monotonic()
             at = self._due.get(heads, now + turn * TURN_SECONDS)
             if at > now:
                 due[heads] = at
@@ -104,10 +104,10 @@ class Joins:
 
         0 means at once. Return None if no member needs the merged version, or the user may not publish it.
         """
-        merged, keys = state.wording.merged, self._env.keys
+        merged, keys = state.text_merge.merged, self._env.keys
         if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
             return None
-        heads, read = held_versions(db, merged), held_versions(db, versions_in(state.wording.plan))
+        heads, read = held_versions(db, merged), held_versions(db, versions_in_plan(state.text_merge.plan))
         authors = list(dict.fromkeys(one.record.author for one in heads))
         if keys.author not in authors or not may_edit(state, self._publisher.people):
             return None

@@ -82,7 +82,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
     check_may_edit(state, view)
     named = {one.record.id: one for one in (find_item(db, other) for other in others)}
     if not others:
-        named = {one.record.id: one for one in held_versions(db, state.readable) or [held]}
+        named = {one.record.id: one for one in held_versions(db, state.readable_versions) or [held]}
     elif len(named) == 1 or all(one.record.item_id != item for one in named.values()):
         named = {held.record.id: held, **named}
     for version in named.values():
@@ -99,7 +99,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
     ids = [cid for cid, one in named.items() if one.record.item_id == item]
     merged = [one for cid, one in named.items() if cid in ancestry.newest([*ids, cid])]
     # A single one that is not current comes from a stranger: merging it means to take it over.
-    if len(merged) == 1 and (not others or merged[0].record.id in state.readable):
+    if len(merged) == 1 and (not others or merged[0].record.id in state.readable_versions):
         raise DomainError(
             ErrorCode.CONFLICT,
             "there is nothing to merge: "
@@ -129,13 +129,13 @@ def discarded_by(
     if request.text is None or request.title is not None:
         return (), ()
     state = state_of(db, find_record(db, ref).record.item_id)
-    now = read_wording(db, files, state.wording) if state.wording.beside else None
-    named = {find_record(db, one).record.id for one in request.others} or set(state.readable)
-    if now is None or not named <= set(state.readable):
+    now = read_wording(db, files, state.text_merge) if state.text_merge.unmerged else None
+    named = {find_record(db, one).record.id for one in request.others} or set(state.readable_versions)
+    if now is None or not named <= set(state.readable_versions):
         return (), ()
     if request.text not in (now.text, now.own_text(db, files, me)):
         return (), ()
-    beside = held_versions(db, named.intersection(state.wording.beside))
+    beside = held_versions(db, named.intersection(state.text_merge.unmerged))
     return [exact_ref(one.record) for one in now.versions], [exact_ref(one.record) for one in beside]
 
 

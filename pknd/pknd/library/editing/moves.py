@@ -88,7 +88,7 @@ class _Planner:
             move.moving.add(state.item)
             move.items[state.item] = Placement(path=move.to)
         if self._has_position and (reason := obstacle(state, self._view)):
-            raise DomainError(ErrorCode.NOT_YOURS, f'"{state.wording.title}" stays: {reason}')
+            raise DomainError(ErrorCode.NOT_YOURS, f'"{state.text_merge.title}" stays: {reason}')
         if self._has_position:
             self._position(self._reader_for(state), move.to, state.item)
 
@@ -137,7 +137,7 @@ class _Planner:
             if is_stuck:
                 staying.update(folders)
                 continue
-            trees = (state.circle, OWN_TREE if state.begun_by == self._view.me else None)
+            trees = (state.circle, OWN_TREE if state.creator == self._view.me else None)
             carried.update((tree, one) for tree in trees if tree is not None for one in folders)
         vacated = {
             (tree, path)
@@ -226,7 +226,7 @@ class _Planner:
         others = [one for one in children if one.key in listed]
         if not isinstance(moved, str):
             unranked = Entry(
-                moved, state_of(self._db, moved).wording.title, "", None, 0, self._view.me, None, False
+                moved, state_of(self._db, moved).text_merge.title, "", None, 0, self._view.me, None, False
             )
             if [one.key for one in in_order([*others, unranked])] == order:
                 self.move.items[moved] = Placement(path=parent)
@@ -257,7 +257,7 @@ class _Planner:
             reader = self._reader(state.circle)
             if (
                 neighbour is None
-                or state.begun_by != self._view.me
+                or state.creator != self._view.me
                 or (
                     reader.has(neighbour)
                     if isinstance(neighbour, str)
@@ -265,7 +265,7 @@ class _Planner:
                 )
             ):
                 return reader
-        return self._reader(None, state.begun_by)
+        return self._reader(None, state.creator)
 
     def _reader_of(self, tree: str) -> TreeReader:
         return whole_tree(self._db, tree, self._view.me, self._now)

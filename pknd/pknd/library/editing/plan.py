@@ -12,7 +12,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.referrals import is_enclosure, is_kept, referral_in
+from pkn_protocol.records.referrals import is_enclosure, is_kept_note, referral_in
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -83,14 +83,14 @@ def plan_edit(
             list(shared.bases) if shared else [one.record.id for one in (base.versions if base else bases)]
         )
     elif is_current:
-        base = read_wording(db, files, state.wording)
-        bases = held_versions(db, state.wording.merged[:1] if base is None else base.ids)
+        base = read_wording(db, files, state.text_merge)
+        bases = held_versions(db, state.text_merge.merged[:1] if base is None else base.ids)
         replaced = [one.record.id for one in bases]
     else:
         bases, base = [named], text_of(db, files, [named])
         # An edit of an earlier version replaces the current text. A restore discards the heads beside it too.
-        is_beside = named.record.id in state.readable and not request.restore
-        current = state.readable if request.restore else state.wording.merged
+        is_beside = named.record.id in state.readable_versions and not request.restore
+        current = state.readable_versions if request.restore else state.text_merge.merged
         replaced = [named.record.id] if is_beside or not current else list(current)
     held = bases[0] if base is None else base.versions[0]
     item = body_of(held.record)
@@ -130,7 +130,7 @@ def _check(
         check_not_late(state, named.record)
     if request.kind not in (None, state.kind) and not governs(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
-    if request.kind not in (None, state.kind) and (is_enclosure(named.record) or is_kept(named.record)):
+    if request.kind not in (None, state.kind) and (is_enclosure(named.record) or is_kept_note(named.record)):
         problem = "the note of an answer stays a note, so that it keeps its credit and goes with the answer"
         raise DomainError(ErrorCode.CONFLICT, problem, "link to it from a page")
     if request.onward and (state.kind != ItemKind.QUESTION or state.owner != view.me):
@@ -138,7 +138,7 @@ def _check(
     if request.onward and referral_in(named.record):
         raise DomainError(ErrorCode.CONFLICT, "a question that you passed on cannot go further")
     if request == EditRequest(restore=True) and not state.is_trashed:
-        now = [_said(one) for one in held_versions(db, state.readable)]
+        now = [_said(one) for one in held_versions(db, state.readable_versions)]
         if now == [_said(named)]:
             step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
             raise DomainError(ErrorCode.CONFLICT, "the current version says the same already", step)
@@ -164,12 +164,12 @@ def _rebased(
     Return the updated request and the current text. On a conflict, return `request` and `then` unchanged.
     The edit then becomes a concurrent version, and readers see both wordings.
     """
-    if then.ids == state.wording.merged or request.path is not None:
+    if then.ids == state.text_merge.merged or request.path is not None:
         return request, then
-    if not set(state.late).isdisjoint(then.ids):
+    if not set(state.late_versions).isdisjoint(then.ids):
         # The edit may have copied erased words. It is late too, and becomes a draft.
         return request, then
-    if (now := read_wording(db, files, state.wording)) is None:
+    if (now := read_wording(db, files, state.text_merge)) is None:
         return request, then
     before = then.own_text(db, files, me)
     sides = (before, now.own_text(db, files, me), before if request.text is None else request.text)

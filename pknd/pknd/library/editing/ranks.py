@@ -7,7 +7,7 @@ from string import ascii_lowercase, digits
 from typing import TypeAlias
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.limits import RANK_BYTES
+from pkn_protocol.records.limits import MAX_RANK_BYTES
 
 Key: TypeAlias = Cid | str
 """An item's id, or a folder's path."""
@@ -54,7 +54,7 @@ def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
 
     A key is the digits of a base-36 fraction, so "i" is 0.5. A bound of None means no limit on that side.
     """
-    for width in range(1, RANK_BYTES + 1):
+    for width in range(1, MAX_RANK_BYTES + 1):
         first = _number(low or "", width)
         end = _BASE**width if high is None else _number(high, width) + (len(high) > width)
         if end - first > count:

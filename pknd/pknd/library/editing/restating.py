@@ -28,8 +28,8 @@ def restated(
     `discarded` are further versions to supersede, without keeping their changes.
     Return None if the item is not a text, or if publishing would alter the text.
     """
-    now = read_wording(db, files, state.wording)
-    if now is None or now.ids != state.wording.merged:
+    now = read_wording(db, files, state.text_merge)
+    if now is None or now.ids != state.text_merge.merged:
         return None
     record, text = now.versions[0].record, now.own_text(db, files, me)
     # Between conflict markers, code can look like a hidden comment, which publishing would remove.

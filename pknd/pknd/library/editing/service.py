@@ -125,16 +125,16 @@ class Editing:
             state = state_of(db, find_item(db, ref).record.item_id)
             check_may_edit(state, view)
             named = [find_item(db, one).record.id for one in others]
-            if not set(named) <= set(state.wording.beside):
+            if not set(named) <= set(state.text_merge.unmerged):
                 step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
                 raise DomainError(ErrorCode.CONFLICT, "there is no such version beside the current one", step)
             if (draft := restated(db, store.files, state, view.me, named)) is not None:
                 return draft
-            if len(state.wording.merged) > 1:
+            if len(state.text_merge.merged) > 1:
                 raise DomainError(
                     ErrorCode.TOO_LARGE, "its versions are too different", "restore one of them"
                 )
-            kept, *gone = held_versions(db, (*state.wording.merged, *named))
+            kept, *gone = held_versions(db, (*state.text_merge.merged, *named))
             # An edit of several files starts from the newest. A restore discards all files beside one.
             is_newest = all(one.record.time < kept.record.time for one in gone)
             shown = tuple(cid_text(one.record.id) for one in (kept, *gone)) if is_newest else ()

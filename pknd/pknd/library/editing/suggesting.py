@@ -104,11 +104,11 @@ async def suggest(
         if request.suggest
         else f"your edit shows once the computer of {name} has taken it in"
     )
-    if readers == PUBLIC and not view.circles_with(state.begun_by):
+    if readers == PUBLIC and not view.circles_with(state.creator):
         # Public records go only to people who want their author's, and nobody tells whom they trust.
         waits = (
             f"your suggestion is public; {name} gets it only if you are in their network of trust"
-            if state.begun_by in view.neighbours
+            if state.creator in view.neighbours
             else f"your suggestion is public: your friends see it, but {name} may never get it"
         )
     return Published(
@@ -126,7 +126,7 @@ async def suggest(
 def _deciders(state: ItemState, view: PeopleView) -> str:
     """Name the people who can accept or decline a suggestion on an item, for a message to the user."""
     if state.circle is None:
-        return "its author" if state.begun_by is None else view.name(state.begun_by)[0]
+        return "its author" if state.creator is None else view.name(state.creator)[0]
     is_present = state.owner in view.readers(state.circle) - circle_readers(view.circles.get(state.circle))
     return (
         f"{view.name(state.owner)[0]} or an admin" if state.owner and is_present else "an admin of the team"

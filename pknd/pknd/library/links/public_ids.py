@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.referrals import ANSWER_BYTES
+from pkn_protocol.records.referrals import MAX_ANSWER_BYTES
 from pknd.formats.capture.syntax.links import LinkForm, found_links
 from pknd.library.links.tables import comment_targets
 from pknd.library.links.titles import name_in_link
@@ -31,6 +31,6 @@ def with_public_ids(
         address = f"pkn:{cid_text(state.item)}" + (f"#{quote(heading)}" if heading else "")
         changed = f"{text[: link.at]}[{label or name}]({address}){text[link.end + 2 :]}"
         is_foreign = state.heads and state.audience is None and state.owner != signer
-        if is_foreign and len(changed.encode()) <= ANSWER_BYTES:
+        if is_foreign and len(changed.encode()) <= MAX_ANSWER_BYTES:
             text = changed
     return text

@@ -364,11 +364,11 @@ def _by_namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
         f"SELECT record.item, time FROM found CROSS JOIN {NAMED} CROSS JOIN item_state USING (item)"  # noqa: S608
         f" WHERE item_name.name = column1 AND +owner = ? AND +audience IS ? AND {VISIBLE}",
         [(name,) for name in names],
-        state.begun_by,
+        state.creator,
         record.audience,
     )
     # Those of the same import come first.
-    nearest = sorted(rows, key=lambda row: (abs(row[1] - state.begun), row[0]))[:_MAX_NAME_CANDIDATES]
+    nearest = sorted(rows, key=lambda row: (abs(row[1] - state.created_at), row[0]))[:_MAX_NAME_CANDIDATES]
     return guessed(hrefs, current_items(db, [Cid(cid) for cid, _ in nearest]), in_order=False)
 
 

@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.targets import former_name, name_key, wanted_target
+from pkn_protocol.records.targets import hash_former_name, name_key, wanted_target
 from pkn_protocol.values import value_class
 from pknd.library.links.file_names import FOLDER_NOTES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -160,7 +160,9 @@ class Titles:
             " AND (circle = :circle OR owner IN (:author, :owner))",
             self._scope,
         ).fetchall()
-        if name := next((key for (title,) in rivals if former_name(key := name_key(title)) == hashed), None):
+        if name := next(
+            (key for (title,) in rivals if hash_former_name(key := name_key(title)) == hashed), None
+        ):
             return self.called(name)
         return min(self._matches("", hashed, TOP), key=self._rank, default=None)
 
@@ -183,7 +185,7 @@ class Titles:
         """List the item versions that have this title or file name."""
         if (name, above) not in self._namesakes:
             # The path of the item's folder must contain `above`.
-            self._namesakes[name, above] = list(self._matches(name, former_name(name), above or TOP))
+            self._namesakes[name, above] = list(self._matches(name, hash_former_name(name), above or TOP))
         return self._namesakes[name, above]
 
     def _matches(self, name: str, hashed: bytes, above: str) -> Iterator[Namesake]:
@@ -256,7 +258,7 @@ def name_targets(db: sqlite3.Connection, item: Cid, most: int) -> dict[bytes, st
     paths = {f"{folder or ''}{name}" for name, folder, _ in plain}
     paths |= {folder_key(filed_in) + name for name, _, filed_in in plain if filed_in}
     keys = sorted({key for path in paths for key in _endings(path)})
-    hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(former_name, keys))
+    hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(hash_former_name, keys))
     return {**{wanted_target(key): key for key in keys}, **{hashed: hashed for hashed in sorted(hashes)}}
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from posixpath import basename
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -41,9 +41,9 @@ def link_warnings(
             del linked[cid]
     for state in (state_of(db, cid) for cid in linked):
         if state.is_trashed:
-            trashed.append(state.wording.title)
+            trashed.append(state.text_merge.title)
         elif state.heads and (only := _fewer(view, origin, state)):
-            narrower.setdefault(only, []).append(state.wording.title)
+            narrower.setdefault(only, []).append(state.text_merge.title)
     warnings = [
         f"some readers may not be able to open {_some(titles)}:"
         f" {'they are' if titles[1:] else 'it is'} for {only}"
@@ -77,7 +77,7 @@ def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent)
 
 def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
     """Describe who can read the linked item `target`. Return None if all who see the link can open it."""
-    audience, owner = target.audience or PUBLIC, target.begun_by
+    audience, owner = target.audience or PUBLIC, target.creator
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):
         return None
@@ -96,4 +96,4 @@ def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
 
 
 def _some(names: Sequence[str]) -> str:
-    return short_list([f'"{name}"' for name in names], _MAX_LISTED_NAMES)
+    return summarise_names([f'"{name}"' for name in names], _MAX_LISTED_NAMES)

@@ -66,16 +66,20 @@ class Colleagues:
     async def run(self) -> None:
         """Expire the "I am editing" announcements that their senders have stopped repeating."""
         while True:
-            due = self._presence.due
+            due = self._presence.next_expiry
             await self._heard.wait(None if due is None else max(due - self._env.monotonic(), 0))
-            before = len(self._presence.writing())
+            before = len(self._presence.active_announcements())
             self._presence.expire(self._env.monotonic())
-            if len(self._presence.writing()) != before:
+            if len(self._presence.active_announcements()) != before:
                 self._env.store.changes.tell(Topic.WRITING)
 
     def writing(self, item: Cid) -> list[m.Writing]:
         view = self._people.view
-        return [one for one in self._presence.writing(item) if is_writer(view, one.circle, one.writer.author)]
+        return [
+            one
+            for one in self._presence.active_announcements(item)
+            if is_writer(view, one.circle, one.writer.author)
+        ]
 
     def announce(self, item: Cid, circle: str, *, left: bool = False) -> None:
         self._count = max(self._count + 1, self._env.now())
@@ -94,22 +98,22 @@ class Colleagues:
             self._spread(said, connection.peer.device)
 
     def met(self, connection: Connection) -> None:
-        for said in self._presence.writing():
+        for said in self._presence.active_announcements():
             self._tell(connection, said)
 
     def ended(self, connection: Connection) -> None:
         self._buckets.pop(connection, None)
         self._heard_from.pop(connection, None)
-        if self._presence.due is not None:
-            self._presence.doubt(connection.peer.device, self._env.monotonic())
+        if self._presence.next_expiry is not None:
+            self._presence.on_neighbour_lost(connection.peer.device, self._env.monotonic())
             self._heard.set()
 
     def _spread(self, said: m.Writing, source: DeviceId | None) -> None:
-        before = len(self._presence.writing(said.item))
-        if not self._presence.hear(said, source, self._env.monotonic()):
+        before = len(self._presence.active_announcements(said.item))
+        if not self._presence.add_announcement(said, source, self._env.monotonic()):
             return
         self._heard.set()
-        if len(self._presence.writing(said.item)) != before:
+        if len(self._presence.active_announcements(said.item)) != before:
             self._env.store.changes.tell(Topic.WRITING)
         for device, connection in self.network.connections.items():
             if device not in (source, said.writer.device):
@@ -169,7 +173,7 @@ class Colleagues:
         if contact not in self._dialled:
             self._dialled.add(contact)
             friend = self.network.connections.get(
-                self._presence.source(item, contact.device) or contact.device
+                self._presence.source_of(item, contact.device) or contact.device
             )
             task = self.tasks.begin(self._reach(contact, friend))
             task.add_done_callback(lambda _: self._dialled.discard(contact))

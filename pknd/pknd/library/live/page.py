@@ -5,7 +5,15 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping
 
-from pkn_protocol.live.batches import MAX_TEXT_BYTES, Clock, Start, clock_in, covers, is_from, joined
+from pkn_protocol.live.batches import (
+    MAX_TEXT_BYTES,
+    Clock,
+    DraftStart,
+    clock_covers,
+    is_same_draft,
+    merge_clocks,
+    read_draft_clock,
+)
 from pkn_protocol.live.tree import StepTree
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import PAGE, ItemState
@@ -58,7 +66,7 @@ class Page:
 
     @property
     def published(self) -> Clock:
-        return joined(map(clock_in, self.made.values()))
+        return merge_clocks(map(read_draft_clock, self.made.values()))
 
     def obstacle(self, view: PeopleView) -> str | None:
         """Return the reason why the user cannot edit the page live with others, or None if they can."""
@@ -84,13 +92,15 @@ class Page:
         `tree` is the draft's edit history. Versions with edits beyond the vector clock `clock` are left out.
         """
         made = (
-            cid for cid, one in self.made.items() if is_from(one, tree.key) and covers(clock, clock_in(one))
+            cid
+            for cid, one in self.made.items()
+            if is_same_draft(one, tree.key) and clock_covers(clock, read_draft_clock(one))
         )
         return [*made, *tree.start.versions]
 
     def is_ahead_of(self, tree: StepTree) -> bool:
         """Tell whether the page has changes that the shared draft `tree` lacks, such as an offline edit."""
-        return not set(self.state.wording.merged) <= set(self.bases(tree, tree.clock))
+        return not set(self.state.text_merge.merged) <= set(self.bases(tree, tree.clock))
 
 
 def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> Page:
@@ -108,23 +118,23 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     dropped = erased.union(*(one.record.replaces for one in every))
     lacks_version = any(_lacks_survivor(db, state, one) for one in drops if one.about not in dropped)
     lacks_text = bool(state.heads) and (
-        state.cleaned > level
+        state.max_level > level
         or shows_text_before(db, state, (one.about for one in every if one.about))
-        or (bool(drops) and read_wording(db, files, state.wording) is None)
+        or (bool(drops) and read_wording(db, files, state.text_merge) is None)
     )
     is_arriving = (lacks_version or lacks_text) and not state.ended
-    return Page(state, level, made, erased - set(state.wording.merged), older, is_arriving)
+    return Page(state, level, made, erased - set(state.text_merge.merged), older, is_arriving)
 
 
 def _lacks_survivor(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
     """Tell whether a drop came before the version that stays. A later text ends the wait for that."""
     is_missing = drop.about is not None and not time_of(db, drop.about)
-    return is_missing and drop.record.time > _newest(db, state.wording.merged)
+    return is_missing and drop.record.time > _newest(db, state.text_merge.merged)
 
 
 def shows_text_before(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
     """Tell whether readers see a stand-in that is older than one of `versions`."""
-    return bool(state.wording.awaited) and _newest(db, state.wording.merged) < _newest(db, versions)
+    return bool(state.text_merge.awaited) and _newest(db, state.text_merge.merged) < _newest(db, versions)
 
 
 def _newest(db: sqlite3.Connection, versions: Iterable[Cid]) -> int:
@@ -137,18 +147,23 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
     Words found in the result are known not to be erased.
     """
     left = held_versions(db, [one.about for one in drops_of(db, item) if one.about][-1:])
-    wordings = (state_of(db, item).wording, *(wording_of(one.record) for one in left if one.record.is_item))
+    wordings = (
+        state_of(db, item).text_merge,
+        *(wording_of(one.record) for one in left if one.record.is_item),
+    )
     texts = filter(None, (read_wording(db, files, one) for one in wordings))
     return "\n".join(part for one in texts for part in (one.title, *one.tags, one.text))
 
 
-def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Start | None) -> Start | None:
+def read_start(
+    db: sqlite3.Connection, files: BlockFiles, page: Page, after: DraftStart | None
+) -> DraftStart | None:
     """Build the initial content of a new shared draft from the page's current text.
 
     `after` is the initial content of the draft to replace. The result is dated later, so peers prefer it.
     Return None if the text is not Markdown, too long or not stored, or if this machine lags behind `after`.
     """
-    now = read_wording(db, files, page.state.wording)
+    now = read_wording(db, files, page.state.text_merge)
     if now is None or now.media_type != MARKDOWN or len(now.ids) > REPLACES:
         return None
     # A version has no hidden comments, but a merge can make code look like one.
@@ -159,4 +174,4 @@ def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Sta
         if any(time_of(db, cid) is None for cid in after.versions if cid not in page.erased):
             return None
         time = after.time + 1
-    return Start(now.ids, time, now.title, now.tags, now.text)
+    return DraftStart(now.ids, time, now.title, now.tags, now.text)

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import field, replace
 
-from pkn_protocol.live.batches import MAX_SEQ, NAME_BYTES, TAB_BYTES, Clock, covers, joined
+from pkn_protocol.live.batches import MAX_SEQ, NAME_BYTES, TAB_BYTES, Clock, clock_covers, merge_clocks
 from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
 from pkn_protocol.values import value_class
 from pknd.library.live.page import Page
@@ -71,7 +71,7 @@ def forget_texts_of(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
         if (
             not ((point := point_of(draft)).is_ahead or draft.late)
             and point.clock
-            and covers(clock, point.clock)
+            and clock_covers(clock, point.clock)
         ):
             delete_private_draft(db, draft.id)
 
@@ -83,5 +83,7 @@ def needed_trees(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
     """
     item = page.state.item
     saved = (one.clock for one in map(point_of, private_drafts(db, item)) if not one.has_company)
-    known = joined((page.published, *saved))
-    return [row for row in draft_rows(db, item) if not covers(joined((known, row.published)), row.own)]
+    known = merge_clocks((page.published, *saved))
+    return [
+        row for row in draft_rows(db, item) if not clock_covers(merge_clocks((known, row.published)), row.own)
+    ]

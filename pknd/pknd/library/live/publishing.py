@@ -7,12 +7,19 @@ from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.live.batches import clock_in, clock_of, covers, draft_field, is_from, joined
-from pkn_protocol.live.rejoining import rejoin
+from pkn_protocol.live.batches import (
+    clock_covers,
+    clock_of,
+    is_same_draft,
+    merge_clocks,
+    read_draft_clock,
+    write_draft_field,
+)
+from pkn_protocol.live.rejoining import rejoin_texts
 from pkn_protocol.pages.history import body_of, wording_of
-from pkn_protocol.pages.state import Wording
+from pkn_protocol.pages.state import TextMerge
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
-from pkn_protocol.records.limits import WRITERS
+from pkn_protocol.records.limits import MAX_CO_WRITERS
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.text.matching import TooDifferent
@@ -55,7 +62,7 @@ def plan_version(
         [one.record.id for one in made]
     )
     bases = [one for one in made if one.record.id in newest] or held
-    last = max(bases, key=lambda one: sum(clock_in(page.made.get(one.record.id, b"")).values()))
+    last = max(bases, key=lambda one: sum(read_draft_clock(page.made.get(one.record.id, b"")).values()))
     then = text_of(db, files, [last] if made else bases)
     if made and then and request.title == tree.start.title and not body_of(last.record).own_title:
         # Nobody has touched the draft's title, while that of the page may have followed the text.
@@ -68,13 +75,13 @@ def plan_version(
         )
         if said == (then.own_text(db, files, me), then.title, then.tags):
             return last.record
-    known = [clock_in(page.made[one.record.id]) for one in made]
+    known = [read_draft_clock(page.made[one.record.id]) for one in made]
     typists = {one.author for one in batches if not any(map(one.is_in, known))}
     shown = [last] if made else bases
     shared = SharedEdit(
         tuple(one.record.id for one in bases),
-        tuple(sorted(typists - {me}))[:WRITERS],
-        draft_field(tree.key, clock),
+        tuple(sorted(typists - {me}))[:MAX_CO_WRITERS],
+        write_draft_field(tree.key, clock),
         is_by_others=draft.standing is not Standing.ALONE or bool(typists - {me}),
     )
     return replace(request, shown=tuple(cid_text(one.record.id) for one in shown), base=None), shared
@@ -92,44 +99,46 @@ def plan_join(
     state = page.state
     if own not in state.heads or own not in page.made or state.is_trashed:
         return None
-    field, clock = page.made[own], clock_in(page.made[own])
-    for other in (cid for cid in state.heads if is_from(page.made.get(cid, b""), field)):
-        theirs = clock_in(page.made[other])
-        if theirs == clock or (covers(theirs, clock) and not is_new):
+    field, clock = page.made[own], read_draft_clock(page.made[own])
+    for other in (cid for cid in state.heads if is_same_draft(page.made.get(cid, b""), field)):
+        theirs = read_draft_clock(page.made[other])
+        if theirs == clock or (clock_covers(theirs, clock) and not is_new):
             continue
         pair = held_versions(db, (own, other))
         wording = wording_for(db, pair)
         if len(wording.plan) != len(pair) or (text := _joined_text(db, files, page, wording)) is None:
             continue
         alone = wording_of(pair[0].record)._replace(title=wording.title, tags=wording.tags)
-        if (draft := restated(db, files, state._replace(wording=alone), me, [other])) is not None:
+        if (draft := restated(db, files, state._replace(text_merge=alone), me, [other])) is not None:
             whole = with_earlier_comments(db, files, pair, text, me)
             data = whole.encode()
             return replace(
                 draft,
                 parsed=replace(draft.parsed, text=whole, data=data, size=len(data), links=links_of(text)),
                 is_by_others=True,
-            ).with_fields(joined=True, draft=draft_field(field, joined((clock, theirs))))
+            ).with_fields(joined=True, draft=write_draft_field(field, merge_clocks((clock, theirs))))
     return None
 
 
-def _joined_text(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: Wording) -> str | None:
+def _joined_text(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: TextMerge) -> str | None:
     """Merge the texts of two versions published from one shared draft, without doubling their common edits.
 
     Return None if a text is missing, the texts differ too much, or the ordinary three-way merge is enough.
     """
     (older, _), (newer, below) = wording.plan
-    clocks = [clock_in(page.made[cid]) for cid in (older, newer)]
-    one, other = (read_wording(db, files, Wording(((cid, ()),))) for cid in (older, newer))
+    clocks = [read_draft_clock(page.made[cid]) for cid in (older, newer)]
+    one, other = (read_wording(db, files, TextMerge(((cid, ()),))) for cid in (older, newer))
     if one is None or other is None:
         return None
-    if covers(*clocks) or covers(*clocks[::-1]):
-        return (one if covers(*clocks) else other).text
+    if clock_covers(*clocks) or clock_covers(*clocks[::-1]):
+        return (one if clock_covers(*clocks) else other).text
     common = {tab: min(seq, clocks[1].get(tab, 0)) for tab, seq in clocks[0].items()}
-    base = read_wording(db, files, Wording(below))
-    if base is None or covers(joined(clock_in(page.made.get(cid, b"")) for cid in base.ids), common):
+    base = read_wording(db, files, TextMerge(below))
+    if base is None or clock_covers(
+        merge_clocks(read_draft_clock(page.made.get(cid, b"")) for cid in base.ids), common
+    ):
         return None
     try:
-        return rejoin(base.text, one.text, other.text)
+        return rejoin_texts(base.text, one.text, other.text)
     except TooDifferent:
         return None

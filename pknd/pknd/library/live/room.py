@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.live.batches import Clock, covers, joined
+from pkn_protocol.live.batches import Clock, clock_covers, merge_clocks
 from pkn_protocol.live.presence import REPEAT_SECONDS
 from pkn_protocol.live.session import LiveSession
 from pkn_protocol.live.tree import MAX_TREE_BYTES, StepTree
@@ -55,7 +55,7 @@ class Room:
         """Whether the page has changes, made outside the draft, that the draft lacks."""
         self.drafts = list(drafts)
         self.current = self._resumed(resumes=resumes)
-        self.inherited: Clock = self.current.tree.whole_clock() if self.current and not resumes else {}
+        self.inherited: Clock = self.current.tree.merged_clock() if self.current and not resumes else {}
         """The batches that came from the disk. Their writers may have discarded them since."""
         self._discarded: dict[m.Contact, Clock] = {}
         self.keys = {one.tree.key for one in drafts}
@@ -89,7 +89,7 @@ class Room:
             is_private = has_company and (last.standing is Standing.ALONE or is_old)
             is_outdated = not self._others() and self.page.is_ahead_of(last.tree)
             is_outdated |= self.page.has_erased(last.tree.start.versions)
-            if is_private or is_outdated or covers(self.page.published, last.tree.whole_clock()):
+            if is_private or is_outdated or clock_covers(self.page.published, last.tree.merged_clock()):
                 last = None
         for one in self.drafts:
             if one is last:
@@ -155,7 +155,7 @@ class Room:
         )
         if self.session.tree is tree and self._needs_start():
             if start is not None:
-                self.session.begin(start)
+                self.session.adopt_start(start)
             elif tree is None:
                 self.end("reader")
 
@@ -163,7 +163,11 @@ class Room:
         if (tree := self.session.tree) is None:
             return self._env.monotonic() >= self._patience or not self._others()
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MAX_TREE_BYTES // 4
-        return is_outdated and self.session.is_idle_host and covers(self.page.published, tree.whole_clock())
+        return (
+            is_outdated
+            and self.session.is_idle_host
+            and clock_covers(self.page.published, tree.merged_clock())
+        )
 
     def _admits(self, connection: Connection) -> bool:
         return is_writer(self.people.view, self.circle, connection.peer.author)
@@ -171,9 +175,9 @@ class Room:
     def receive(self, connection: Connection, message: m.Message) -> int:
         """Handle a peer's message. Return its cost: the number of tree nodes and clock entries visited."""
         tree = self.session.tree
-        before = tree.walked if tree else 0
+        before = tree.visited_nodes if tree else 0
         self._receive(connection, message)
-        return tree.walked - before + tree.breadth if tree else 0
+        return tree.visited_nodes - before + tree.clock_entry_count if tree else 0
 
     def _receive(self, connection: Connection, message: m.Message) -> None:
         device, peers = connection.peer.device, self.session.peers
@@ -188,7 +192,7 @@ class Room:
         ):
             return
         if self._connections.get(device) is not connection:
-            self.session.lose(device)
+            self.session.remove_peer(device)
         self._connections[device] = connection
         was_peer = device in peers
         self.session.receive(device, message)
@@ -207,7 +211,7 @@ class Room:
 
     def is_discarded(self, tree: StepTree, tab: bytes) -> bool:
         """Tell whether a tab's own writer has discarded all its batches in a tree's line."""
-        clocks = (clock for by, clock in self._discarded.items() if by.author == tree.typist(tab))
+        clocks = (clock for by, clock in self._discarded.items() if by.author == tree.author_of_tab(tab))
         return any(tree.clock[tab] <= clock.get(tab, 0) for clock in clocks)
 
     def advance(self) -> None:
@@ -219,17 +223,17 @@ class Room:
             if connection.closed or device not in session.peers or not self._admits(connection):
                 if device in session.peers and not connection.closed:
                     self.colleagues.send(connection, m.Attend(self.item))
-                session.lose(device)
+                session.remove_peer(device)
                 del self._connections[device]
                 self._changed.set()
         for device, message in session.advance(self._env.monotonic()):
             self.colleagues.send(self._connections[device], message)
-        if session.doubted is not None:
-            self._connections[session.doubted].check_alive()
+        if session.suspect is not None:
+            self._connections[session.suspect].check_alive()
         self._follow_draft()
         if self._timer is not None:
             self._timer.cancel()
-        if (due := session.due) is not None:
+        if (due := session.deadline) is not None:
             self._timer = asyncio.get_running_loop().call_later(due - self._env.monotonic(), self.advance)
         for wakeup in self.tabs.values():
             wakeup.set()
@@ -250,13 +254,15 @@ class Room:
 
     def known(self) -> Clock:
         """Return a vector clock of all published edits plus the edits applied to the current draft."""
-        return joined((self.page.published, self.session.tree.clock if self.session.tree else {}))
+        return merge_clocks((self.page.published, self.session.tree.clock if self.session.tree else {}))
 
     def earlier(self) -> list[StoredDraft]:
         """List the page's older drafts with edits that are neither published nor in the current draft."""
         others = [one for one in self.drafts if one is not self.current]
         known = self.known() if others else {}
-        found = [one for one in others if not covers(known, one.tree.clock) and not self._is_erased(one)]
+        found = [
+            one for one in others if not clock_covers(known, one.tree.clock) and not self._is_erased(one)
+        ]
         # A hostile writer could fill the disk with starts. Drafts in which the user typed all stay.
         return [one for one in found if one.has_own or one in found[-_MAX_EARLIER_DRAFTS:]]
 
@@ -284,8 +290,8 @@ class Room:
         kept = {} if draft is self.current else self.known()
         own = {
             tab: seq
-            for tab, seq in tree.whole_clock().items()
-            if tree.typist(tab) == me and seq > kept.get(tab, 0)
+            for tab, seq in tree.merged_clock().items()
+            if tree.author_of_tab(tab) == me and seq > kept.get(tab, 0)
         }
         if draft is self.current:
             self.end("discarded")
@@ -293,7 +299,7 @@ class Room:
         async with self._saving:
             await self.colleagues.discard(self.item, own)
             await self._delete([draft])
-            await self._env.store.write(lambda db: forget_texts_of(db, self.item, draft.tree.whole_clock()))
+            await self._env.store.write(lambda db: forget_texts_of(db, self.item, draft.tree.merged_clock()))
         self.advance()
 
     async def _delete(self, drafts: Sequence[StoredDraft]) -> None:

@@ -11,9 +11,9 @@ from functools import partial
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
-from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, Clock, clock_in, draft_field
+from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, Clock, read_draft_clock, write_draft_field
 from pkn_protocol.records.ids import Cid, did_key, parse_cid
-from pkn_protocol.records.limits import WRITERS
+from pkn_protocol.records.limits import MAX_CO_WRITERS
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -115,7 +115,7 @@ class Live:
                 del self._tabs[name]
             if room.tabs.get(tab.id) is tab.wakeup:
                 del room.tabs[tab.id]
-                room.session.point(tab.id, "")
+                room.session.move_cursor(tab.id, "")
                 room.advance()
             await asyncio.shield(self.colleagues.tasks.begin(self._leave(room)))
 
@@ -159,7 +159,7 @@ class Live:
             page = read_page(db, store.files, item, me)
             for draft in reversed(load_drafts(db, item)):
                 tree = draft.tree
-                if tree.key == wanted and tree.has(at) and not page.has_erased(tree.start.versions):
+                if tree.key == wanted and tree.has_node(at) and not page.has_erased(tree.start.versions):
                     return item, plan_version(db, store.files, page, draft, at, request, me)
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit it again")
 
@@ -177,14 +177,14 @@ class Live:
         page = await store.read(lambda db: read_page(db, store.files, base.item, me))
         # No other version of the draft has this tab, so none replaces this one.
         clock = {**point.clock, self._env.random_bytes(TAB_BYTES): 1}
-        writers = tuple(point.writers(me, page.published))[:WRITERS]
-        shared = SharedEdit(base.versions, writers, draft_field(point.key, clock), is_by_others=True)
+        writers = tuple(point.writers(me, page.published))[:MAX_CO_WRITERS]
+        shared = SharedEdit(base.versions, writers, write_draft_field(point.key, clock), is_by_others=True)
         return await self._write(ref, base.item, request, shared)
 
     async def _write(self, ref: str, item: Cid, request: EditRequest, shared: SharedEdit) -> Published:
         published = await self._items.edit(ref, request, shared=shared)
         # The version may be erased before the next sweep sees it.
-        await self._env.store.write(lambda db: note_published(db, item, clock_in(shared.draft)))
+        await self._env.store.write(lambda db: note_published(db, item, read_draft_clock(shared.draft)))
         self._published[item] = parse_cid(published.id), self._env.now()
         self._has_work.set()
         await self._join(item, is_new=True)

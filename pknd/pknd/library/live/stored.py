@@ -38,9 +38,9 @@ class StoredDraft:
         if state[0] > count or touch:
             self.time = env.now()
         messages: list[m.Message] = [] if self.number else [m.Begin(self.item, tree.start)]
-        messages += [m.Steps(self.item, *run) for run in tree.runs(tree.order[count:])]
-        clock = tree.whole_clock()
-        own = {tab: seq for tab, seq in clock.items() if tree.typist(tab) == env.keys.author}
+        messages += [m.Steps(self.item, *run) for run in tree.group_into_runs(tree.order[count:])]
+        clock = tree.merged_clock()
+        own = {tab: seq for tab, seq in clock.items() if tree.author_of_tab(tab) == env.keys.author}
         row = DraftRow(self.number, self.item, tree.start.versions, state[1], self.time, clock, {}, own)
         self.number = await env.store.write(
             lambda db: save_draft(db, row, [encode_message(m.Envelope(one)) for one in messages])

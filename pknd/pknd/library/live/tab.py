@@ -83,7 +83,7 @@ class Tab:
                 return
 
     def point(self, cursor: str) -> None:
-        self.room.session.point(self.id, _checked_text(cursor, b.MAX_CURSOR_BYTES))
+        self.room.session.move_cursor(self.id, _checked_text(cursor, b.MAX_CURSOR_BYTES))
         self.room.advance()
 
     async def forget(self, key: str) -> None:
@@ -128,14 +128,14 @@ class Tab:
             versions, held = list(map(cid_text, tree.start.versions)), [one.hex() for one in self.room.keys]
             yield {"type": "draft", **_start(tree), "versions": versions, "held": held}
         if tree.head != self._head:
-            keep = tree.fork(self._head)[0]
+            keep = tree.find_fork(self._head)[0]
             self._head = tree.head
             batches = _batches(tree.batches(tree.line[keep:]))
             yield {"type": "batches", "keep": keep, "batches": batches, "head": tree.head.hex()}
-        if (loose := (tree.head, tree.loose())) != self._loose:
+        if (loose := (tree.head, tree.find_unmerged_tip())) != self._loose:
             self._loose = loose
             if loose[1] is not None:
-                keep, names = tree.fork(loose[1])
+                keep, names = tree.find_fork(loose[1])
                 yield {"type": "loose", "keep": keep, "batches": _batches(tree.batches(names))}
         if (people := self._company(tree)) != self._people:
             self._people = people
@@ -166,7 +166,7 @@ class Tab:
         """Describe the tabs with unpublished batches. Those numbered up to `after` are published."""
         room, published = self.room, self.room.page.published
         for tab, seq in tree.clock.items():
-            if seq > (after := published.get(tab, 0)) and (author := tree.typist(tab)) is not None:
+            if seq > (after := published.get(tab, 0)) and (author := tree.author_of_tab(tab)) is not None:
                 is_own = author == room.colleagues.me.author
                 is_absent = not is_own and (author not in present or seq <= room.inherited.get(tab, 0))
                 is_discarded = room.is_discarded(tree, tab)

@@ -64,5 +64,7 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     stems, seen = index.analysed, seen_text(text, item.media_type)
     if seen is not text:
         index = read_stems(item_text(title, seen, item.url), lang)
-    indexed = index_text(seen, index, lang, title=title, excerpt=excerpt, seen=markup_reader(item.media_type))
+    indexed = index_text(
+        seen, index, lang, title=title, excerpt=excerpt, strip_markup=markup_reader(item.media_type)
+    )
     return Analysed(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

@@ -21,9 +21,9 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
-from pkn_protocol.records.recognised import RecognisedPart, fitting, kind_of, write_part
+from pkn_protocol.records.recognised import RecognisedPart, recognition_kind_of, split_to_fit, write_part
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.saved_pages import SavedPage, page_fields
+from pkn_protocol.records.saved_pages import SavedPage, encode_saved_page
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.publishing.next_version import time_after
@@ -99,7 +99,7 @@ def page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     """Draft the records that keep a bookmark's web page, for the user's devices alone."""
     return [
         UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, preconditions=())
-        for fields in page_fields(version.id, page)
+        for fields in encode_saved_page(version.id, page)
     ]
 
 
@@ -107,7 +107,9 @@ def word_drafts(
     version: Record, parts: Iterable[RecognisedPart], *preconditions: Precondition
 ) -> list[UnsignedRecord]:
     """Draft the comments that carry a file's recognised words to exactly its readers."""
-    written = (write_part(version, one) for part in parts for one in fitting(part, kind_of(version)))
+    written = (
+        write_part(version, one) for part in parts for one in split_to_fit(part, recognition_kind_of(version))
+    )
     draft = partial(
         UnsignedRecord, "comment", version.audience, version.item_id, (), preconditions=preconditions
     )

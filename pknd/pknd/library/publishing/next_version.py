@@ -6,11 +6,11 @@ import sqlite3
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from pkn_protocol.pages.rules import names_of
+from pkn_protocol.pages.rules import name_hashes_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.limits import FORMER_NAMES
+from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import Item
 from pknd.storage.store.records.lookup import time_of
 
@@ -34,7 +34,7 @@ def with_lasting(body: Item, state: ItemState, time: int) -> Item:
 
     Each version repeats them, because a peer may not have the older versions.
     """
-    position, own_names = state.position, names_of(body)
+    position, own_names = state.position, name_hashes_of(body)
     path = body.path or position.path
     rank = body.rank or (position.rank if path == position.path else None)
     return replace(
@@ -42,8 +42,9 @@ def with_lasting(body: Item, state: ItemState, time: int) -> Item:
         path=path,
         rank=rank if path else None,
         placed=None if path is None else position.time if (path, rank) == position[2:] else time,
-        was=body.was or state.was,
+        was=body.was or state.earlier_items,
         editors=body.editors or state.editors,
         owner=state.owner if state.circle else None,
-        formerly=b"".join([one for one in state.names if one not in own_names][:FORMER_NAMES]) or None,
+        formerly=b"".join([one for one in state.name_hashes if one not in own_names][:MAX_FORMER_NAMES])
+        or None,
     )

@@ -55,7 +55,7 @@ def goes_on(state: ItemState, base: Cid | None = None) -> Precondition:
     `base` is the held version that the plan has read. Its drop can arrive after the new level.
     """
     return partial(
-        _check_item, state.item, bool(state.heads), state.ended, (state.level, state.cleaned), base
+        _check_item, state.item, bool(state.heads), state.ended, (state.level, state.max_level), base
     )
 
 
@@ -64,9 +64,9 @@ def same_heads(state: ItemState) -> Precondition:
 
     def check(db: sqlite3.Connection) -> None:
         goes_on(state)(db)
-        now, facts = state_of(db, state.item), attrgetter("heads", "late", "position", "trash")
+        now, facts = state_of(db, state.item), attrgetter("heads", "late_versions", "position", "trash")
         if facts(now) != facts(state):
-            raise WriteConflict(f"{now.wording.title!r} has just changed")
+            raise WriteConflict(f"{now.text_merge.title!r} has just changed")
 
     return check
 
@@ -125,5 +125,5 @@ def _check_item(
             )
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         raise WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
-    if (now.level, now.cleaned) != levels or (now.cleaned and base and get(db, base) is None):
+    if (now.level, now.max_level) != levels or (now.max_level and base and get(db, base) is None):
         raise WriteConflict("words of it have just been erased")

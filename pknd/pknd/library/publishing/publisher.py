@@ -11,10 +11,10 @@ from typing import Concatenate, ParamSpec
 from weakref import WeakValueDictionary
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import ATTACHED, MOVED
-from pkn_protocol.records.batches import BATCH
+from pkn_protocol.pages.rules import ATTACHED_FIELD, MOVED_FIELD
+from pkn_protocol.records.batches import BATCH_FIELD
 from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.feed_entries import ENTRY, EntryMark
+from pkn_protocol.records.feed_entries import ENTRY_FIELD, FeedEntryInfo
 from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
@@ -111,7 +111,7 @@ class UnsignedVersion:
     """When the item expires and is deleted on all machines, in ms since 1970."""
     base: Record | None = None
     """The version that the draft continues."""
-    entry: EntryMark | None = None
+    entry: FeedEntryInfo | None = None
     web_page: SavedPage | None = None
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
@@ -135,10 +135,10 @@ class UnsignedVersion:
     def extra(self) -> dict[str, Value]:
         """The record's fields outside its body."""
         fields: dict[str, Value] = {
-            ATTACHED: self.is_attached,
-            MOVED: self.is_notice,
-            BATCH: self.batch or False,
-            ENTRY: self.entry is not None and self.entry.packed(),
+            ATTACHED_FIELD: self.is_attached,
+            MOVED_FIELD: self.is_notice,
+            BATCH_FIELD: self.batch or False,
+            ENTRY_FIELD: self.entry is not None and self.entry.to_field(),
         }
         return {name: value for name, value in fields.items() if value}
 

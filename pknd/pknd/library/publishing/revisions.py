@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.bodies import repeated_fields
+from pkn_protocol.records.bodies import inherited_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.parsed_content import ParsedContent
@@ -35,7 +35,7 @@ def draft_next(
         base.audience or PUBLIC,
         base.item_id,
         replaces,
-        Item("", links=links, duration=body.duration if keeps_content else None, **repeated_fields(body)),
+        Item("", links=links, duration=body.duration if keeps_content else None, **inherited_fields(body)),
         same_as=base if keeps_content and not has_new_text else None,
         base=base,
         expires=base.expires,

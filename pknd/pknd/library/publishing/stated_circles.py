@@ -21,7 +21,7 @@ def with_circle(parsed: ParsedContent, view: PeopleView, asked: str | None) -> P
         audience = find_audience(view, parsed.circle, members=False)
     except DomainError:
         return parsed  # an unknown name leaves the text private
-    warnings = tuple(one for one in parsed.warnings if not NoticeCode.UNKNOWN_AUDIENCE.marks(one))
+    warnings = tuple(one for one in parsed.warnings if not NoticeCode.UNKNOWN_AUDIENCE.matches(one))
     # A friend could choose a name that old notes use, and so receive them. Such a name counts only
     # once the user has joined the circle, or has requested the audience explicitly (`asked`).
     if audience != asked and (doubt := _doubt(view, parsed.circle, audience)) is not None:

@@ -49,7 +49,7 @@ def detail_of(
         raise TypeError(f"a {record.kind} is not a page or file")
     summary = summary_of(db, held, view, holders)
     item_state = state_of(db, record.item_id)
-    missing = held_versions(db, [one for one in item_state.heads if one not in item_state.readable])
+    missing = held_versions(db, [one for one in item_state.heads if one not in item_state.readable_versions])
     awaited = dict.fromkeys(one.record.author for one in missing)
     text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
     outgoing = connections.outgoing(db, record, text)
@@ -102,13 +102,13 @@ def detail_of(
         replaces=tuple(map(cid_text, record.replaces)),
         derived_from=None if item.derived_from is None else cid_text(item.derived_from),
         links=outgoing.links,
-        heads=tuple(map(cid_text, item_state.readable)),
+        heads=tuple(map(cid_text, item_state.readable_versions)),
         in_circle=item_state.circle in view.circles,
         awaited=tuple(Contributor(*named(view, one), own=one == view.me) for one in awaited),
         trashed=item_state.trash.time if item_state.is_trashed else None,
         ended=item_state.ended,
         trashed_by=trasher(item_state, view),
-        versions=count_versions(db, record.item_id) - (len(item_state.late) if held.shown else 0),
+        versions=count_versions(db, record.item_id) - (len(item_state.late_versions) if held.shown else 0),
         contributors=tuple(
             Contributor(*name, own=author == view.me) for author, name in contributors.items()
         ),

@@ -232,7 +232,7 @@ class Folders:
             folder.label,
             len(held) - files,
             files,
-            [(cid_text(item), state_of(db, item).wording.title) for item in held[:_MAX_LISTED_ITEMS]],
+            [(cid_text(item), state_of(db, item).text_merge.title) for item in held[:_MAX_LISTED_ITEMS]],
             first.trash.time,
             trasher(first, view),
         )
@@ -250,11 +250,11 @@ class Folders:
 
 
 def _left(state: ItemState, reason: str) -> UnmovedItem:
-    return UnmovedItem(cid_text(state.item), state.wording.title, reason)
+    return UnmovedItem(cid_text(state.item), state.text_merge.title, reason)
 
 
 def _linking(db: sqlite3.Connection, item: Cid, going: Container[Cid]) -> dict[Cid, str]:
     """Find the titles of the pages that stay and link to an item."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
     pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in going)
-    return {one.item: one.wording.title for one in pages if one.heads and not one.is_attached}
+    return {one.item: one.text_merge.title for one in pages if one.heads and not one.is_attached}

@@ -218,11 +218,11 @@ def _told(
         act, acts = MOVED, moves
     if not acts:
         return None
-    lead = get(db, state.lead) if act == ADDED and state.lead else None
+    lead = get(db, state.main_head) if act == ADDED and state.main_head else None
     people = dict.fromkeys(one.author for one in acts)
     return Change(
         cid_text(state.item),
-        state.wording.title,
+        state.text_merge.title,
         audience_label(view, state.audience or PUBLIC),
         folder,
         act,

@@ -55,7 +55,7 @@ def summary_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, hol
     name, claimed = view.name(record.author)
     have = item.payload is None or is_complete(db, held.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
-    wording = state.wording if state.is_current(record.id) else wording_of(record)
+    wording = state.text_merge if state.is_current(record.id) else wording_of(record)
     copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
     partners = () if record.audience else view.leads.get(record.author, ())
     supplier = copy.supplier if copy else next(iter(partners), None)

@@ -12,7 +12,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
-from pkn_protocol.records.recognised import PAGE_PLACES, SCAN, Recognised, kind_of
+from pkn_protocol.records.recognised import POSITIONS_PER_PAGE, SCAN, RecognisedText, recognition_kind_of
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.advice import RECOGNISE_AGAIN
 from pknd.library.links.joined_files import is_transcript, joined_files
@@ -45,7 +45,7 @@ def _erased_before_move(db: sqlite3.Connection, item: Cid) -> bool:
 
 def has_lost_words(db: sqlite3.Connection, version: Record) -> bool:
     """Tell whether recognised words of a content may have been erased. No record says which were."""
-    if any(part.cleaned for part in stored_words(db, version).parts):
+    if any(part.erasures for part in stored_words(db, version).parts):
         return True
     if has_content_of(db, version.item_id, version) and _erased_before_move(db, version.item_id):
         return True
@@ -54,10 +54,10 @@ def has_lost_words(db: sqlite3.Connection, version: Record) -> bool:
     return any(drop.about in same or drop.record.time >= min(same.values(), default=0) for drop in drops)
 
 
-def has_erasure(db: sqlite3.Connection, version: Record, words: Recognised) -> bool:
+def has_erasure(db: sqlite3.Connection, version: Record, words: RecognisedText) -> bool:
     """Tell the same of all versions of a file, also before a move. No clock decides this."""
     return (
-        any(part.cleaned for part in words.parts)
+        any(part.erasures for part in words.parts)
         or any(map(_may_erase_words, drops_of(db, version.item_id)))
         or _erased_before_move(db, version.item_id)
     )
@@ -67,10 +67,10 @@ def has_transcript(db: sqlite3.Connection, held: StoredRecord) -> bool:
     return any(map(is_transcript, joined_files(db, held)))
 
 
-def refusal_of(db: sqlite3.Connection, held: StoredRecord, words: Recognised) -> str | None:
+def refusal_of(db: sqlite3.Connection, held: StoredRecord, words: RecognisedText) -> str | None:
     if has_erasure(db, held.record, words):
         return ERASED
-    if not any(uncorrected(words, kind_of(held.record))):
+    if not any(uncorrected(words, recognition_kind_of(held.record))):
         return "a new reading would undo the corrections of its words"
     return "it has a transcript" if has_transcript(db, held) else None
 
@@ -132,9 +132,9 @@ def _digest(drops: Iterable[StoredRecord]) -> bytes:
     return blake2b(b"".join(ids), digest_size=16).digest() if ids else b""
 
 
-def uncorrected(words: Recognised, kind: str | None) -> Iterator[tuple[int, int | None]]:
+def uncorrected(words: RecognisedText, kind: str | None) -> Iterator[tuple[int, int | None]]:
     """Yield the stretches without corrections. Two readings number a page's paragraphs differently."""
-    unit, start = PAGE_PLACES if kind == SCAN else 1, 0
+    unit, start = POSITIONS_PER_PAGE if kind == SCAN else 1, 0
     for part in words.parts:
         if part.edits:
             if start < (stop := part.start // unit * unit):

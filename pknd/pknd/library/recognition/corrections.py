@@ -10,8 +10,8 @@ from dataclasses import replace
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.recognition import Corrected, CorrectRequest
 from pkn_protocol.records.ids import cid_text
-from pkn_protocol.records.recognised import PARAGRAPH_BYTES, Paragraph, one_line
-from pkn_protocol.text.passages import UNSPACED
+from pkn_protocol.records.recognised import MAX_PARAGRAPH_BYTES, Paragraph, collapse_whitespace
+from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.base.errors import DomainError
 from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft, word_drafts
@@ -25,7 +25,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
-_LETTER = rf"[^\W{UNSPACED}]"
+_LETTER = rf"[^\W{UNSPACED_RANGES}]"
 """A sign that continues a word."""
 
 
@@ -35,7 +35,7 @@ class Corrections:
 
     async def correct(self, ref: str, request: CorrectRequest) -> Corrected:
         """Replace words wherever they stand whole, since a name is mostly misheard more than once."""
-        wrong, right = one_line(request.wrong), one_line(request.right)
+        wrong, right = collapse_whitespace(request.wrong), collapse_whitespace(request.right)
         if not wrong:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
         await asyncio.to_thread(check_secret, right, PUBLIC)
@@ -72,8 +72,8 @@ class Corrections:
             )
 
         def corrected(paragraph: Paragraph) -> Paragraph:
-            text = one_line(wrong.sub(lambda _: right, paragraph.text))
-            if len(text.encode()) > PARAGRAPH_BYTES:
+            text = collapse_whitespace(wrong.sub(lambda _: right, paragraph.text))
+            if len(text.encode()) > MAX_PARAGRAPH_BYTES:
                 raise DomainError(ErrorCode.TOO_LARGE, "a paragraph would get too long", "use fewer words")
             return paragraph._replace(text=text)
 
@@ -86,7 +86,7 @@ class Corrections:
         # The words may be ones that the user wants gone, and earlier releases would show both wordings.
         ids |= {
             part.id
-            for part in words.replaced
+            for part in words.replaced_parts
             if part.id and any(wrong.search(text) for _, text in part.paragraphs)
         }
         own = [cid for cid in ids if (part := get(db, cid)) and part.record.author == view.me]

@@ -8,7 +8,7 @@ from itertools import compress
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from pkn_protocol.amounts import count, short_list
+from pkn_protocol.amounts import count, summarise_names
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.recognition import (
     OFF,
@@ -22,7 +22,7 @@ from pkn_protocol.control.recognition import (
 from pkn_protocol.control.status import Alert
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
-from pkn_protocol.records.recognised import SCAN, kind_of
+from pkn_protocol.records.recognised import SCAN, recognition_kind_of
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.library.contents.reader import ContentReader
@@ -143,7 +143,7 @@ class Recognition:
             for held in filter(None, (get_row(db, row) for row in rows)):
                 version, title = held.record, repr(body_of(held.record).title)
                 words, later = stored_words(db, version), erasures.after(version)
-                may_be_worse = pack and words.paragraphs and kind_of(version) == SCAN
+                may_be_worse = pack and words.paragraphs and recognition_kind_of(version) == SCAN
                 if request.decline:
                     answered.append(version.id)
                 elif refusal := refusal_of(db, held, words):
@@ -166,7 +166,7 @@ class Recognition:
         notes = {
             text: text.format(
                 files=count(len(named), "file"),
-                titles=short_list(named, _MAX_LISTED_FILES),
+                titles=summarise_names(named, _MAX_LISTED_FILES),
                 lack=pack and pack.problem,
             )
             for text, named in titles.items()

@@ -17,7 +17,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.records.recognised import SCAN, SPEECH, Recognised, kind_of
+from pkn_protocol.records.recognised import SCAN, SPEECH, RecognisedText, recognition_kind_of
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.worker import ProcessKilled
@@ -160,7 +160,7 @@ class Session:
         self._paused_until[what] = self._env.monotonic() + seconds
 
     async def _take(self, held: StoredRecord) -> None:
-        kind = kind_of(held.record) or SCAN
+        kind = recognition_kind_of(held.record) or SCAN
         job, no_words = await self._store.read(partial(queue.job_of, held=held)), None
         needs_yes = False
         try:
@@ -217,7 +217,7 @@ class Session:
         """Recognise what is due of a file. Return why words are missing, or else why it has none."""
         version, item = held.record, body_of(held.record)
 
-        def read(db: sqlite3.Connection) -> tuple[ItemState, Recognised, bool]:
+        def read(db: sqlite3.Connection) -> tuple[ItemState, RecognisedText, bool]:
             return state_of(db, version.item_id), stored_words(db, version), has_transcript(db, held)
 
         def is_allowed(db: sqlite3.Connection) -> None:
@@ -249,7 +249,7 @@ class Session:
             if await asyncio.to_thread(media_type, head, item.name or "", whole=False) == PLAIN_BYTES:
                 return UNKNOWN_FORMAT, None
             return "its format was unknown when it was added; upload it again", None
-        kind, secrets, problems = kind_of(version), list[str](), list[str]()
+        kind, secrets, problems = recognition_kind_of(version), list[str](), list[str]()
         self.current = item.title, None
 
         async def steps_of(start: int, stop: int | None) -> AsyncGenerator[Step, None]:

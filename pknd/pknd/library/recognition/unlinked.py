@@ -60,7 +60,7 @@ def _linking(db: sqlite3.Connection, file: Cid) -> Iterator[StoredRecord]:
 
 def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict[Cid, set[Cid]]:
     """Map concurrent versions to the links that their merge keeps. One may have removed another's picture."""
-    wording = state_of(db, page).wording
+    wording = state_of(db, page).text_merge
     if len(wording.merged) < 2 or (merged := read_wording(db, blocks, wording)) is None:
         return {}
     return {held.record.id: {*targets_in(db, held.record, merged.text).values()} for held in merged.versions}

@@ -12,11 +12,11 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import (
     SPEECH,
     Paragraph,
-    Recognised,
     RecognisedPart,
-    fitting,
-    kind_of,
-    one_line,
+    RecognisedText,
+    collapse_whitespace,
+    recognition_kind_of,
+    split_to_fit,
 )
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.secrets.contents import secret_content
@@ -74,7 +74,7 @@ async def write_steps(
 async def replace_words(
     publisher: Publisher,
     version: Record,
-    old: Recognised,
+    old: RecognisedText,
     reading: int,
     steps_of: Callable[[int, int | None], AsyncGenerator[Step, None]],
     left_out: Callable[[str], None],
@@ -85,7 +85,7 @@ async def replace_words(
     Raises FileFailed after it has written the words before the failure.
     """
     parts, before, failure = list[RecognisedPart](), RecognisedPart(0, old.end, tuple(old.paragraphs)), None
-    for start, stop in uncorrected(old, kind_of(version)):
+    for start, stop in uncorrected(old, recognition_kind_of(version)):
         part, gaps = RecognisedPart(start, start, (), reading=reading), list[int]()
         try:
             async with aclosing(steps_of(start, stop)) as steps:
@@ -96,7 +96,7 @@ async def replace_words(
                     part = _extended(part, step._replace(paragraphs=kept or step.paragraphs), gaps, left_out)
         except FileFailed as error:
             failure, end = error, min(part.end, stop or part.end)
-            if kind_of(version) == SPEECH and end < (stop or old.end):
+            if recognition_kind_of(version) == SPEECH and end < (stop or old.end):
                 # The last earlier paragraph may go on behind the failure, so it must stay.
                 running = before.clipped(end - WINDOW_SECONDS + 1, end + 1).paragraphs
                 end = max(running[-1].position, start) if running else end
@@ -128,7 +128,9 @@ def _extended(
 ) -> RecognisedPart:
     """Add a step to a part, and its last position to `gaps` if it has a problem."""
     found = (
-        Paragraph(at, one_line(text)) for at, text in step.paragraphs if _is_free_of_secrets(text, left_out)
+        Paragraph(at, collapse_whitespace(text))
+        for at, text in step.paragraphs
+        if _is_free_of_secrets(text, left_out)
     )
     gaps.extend([step.end - 1] if step.problem else [])
     return replace(part, end=step.end, paragraphs=(*part.paragraphs, *found))
@@ -136,7 +138,7 @@ def _extended(
 
 def _divided(whole: RecognisedPart, gaps: list[int], version: Record) -> list[RecognisedPart]:
     """Mark only the parts with a gap, since a corrected part keeps its mark through all further readings."""
-    parts = fitting(whole, kind_of(version))
+    parts = split_to_fit(whole, recognition_kind_of(version))
     return [replace(part, has_gaps=any(part.start <= gap < part.end for gap in gaps)) for part in parts]
 
 

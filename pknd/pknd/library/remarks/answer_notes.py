@@ -10,12 +10,12 @@ from pkn_protocol.control.referrals import NoteOrigin
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.crossing import addressee_of
 from pkn_protocol.questions.facts import Post, Side
-from pkn_protocol.questions.state import progress_of
+from pkn_protocol.questions.state import forwarding_reports
 from pkn_protocol.questions.thread import ThreadEntry, thread_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import is_enclosure, is_kept, readers_of, referral_in
+from pkn_protocol.records.referrals import audience_kind_of, is_enclosure, is_kept_note, referral_in
 from pknd.library.remarks.onward import read_other_side
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import readers_in_words
@@ -33,7 +33,7 @@ def answer_note(
     db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry
 ) -> AnswerNote | None:
     """Describe the note of an answer as the user can have it."""
-    note = answer.note
+    note = answer.enclosure
     post = answer.post
     if note is None:
         return None
@@ -67,15 +67,15 @@ def keeping_problem(db: sqlite3.Connection, view: PeopleView, side: Side, answer
     audience = side.audience or ""
     if side.owner != view.me or side.referral is not None:
         return "only the person who asked can keep a note"
-    if answer.note is None or answer.post.author == view.me:
+    if answer.enclosure is None or answer.post.author == view.me:
         return "this answer has brought you no note"
-    if readers_of(side.audience) not in KEEPING_READERS or audience == "private":
+    if audience_kind_of(side.audience) not in KEEPING_READERS or audience == "private":
         return "a note can be kept only for a team or for your trusted people"
     if not answer.post.comment.for_readers:
         return f"{answer.speaker or _name(view, answer.post.author)} sent this note for you only"
     if not may_write(view, audience):
         return f"you cannot add notes to {readers_in_words(view, audience)}"
-    if side.has_ended or has_ended(db, answer.note):
+    if side.has_ended or has_ended(db, answer.enclosure):
         return "the note was deleted"
     if _enclosure(db, answer.post) is None:
         return f"the note arrives when {_name(view, answer.post.author)} is online"
@@ -93,7 +93,7 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
         return None
     if referral := referral_in(version):
         return referral.asker
-    if not (is_enclosure(version) or is_kept(version)):
+    if not (is_enclosure(version) or is_kept_note(version)):
         return None
     # Release 0.7 named the writer only in the comment.
     comment = None if item.speaker else comment_with(db, version.item_id, version.author)
@@ -102,12 +102,12 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
 
 def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> NoteOrigin | None:
     """Find the writer and the answer of an enclosure or a kept note."""
-    if not (is_enclosure(version) or is_kept(version)):
+    if not (is_enclosure(version) or is_kept_note(version)):
         return None
     item = body_of(version)
     speaker = speaker_of(db, version)
     sender = owner_of(db, version.item_id) or version.author
-    if is_kept(version):
+    if is_kept_note(version):
         answer = comment_with(db, item.links[0]) if item.links else None
     else:
         answer = comment_with(db, version.item_id, sender)
@@ -115,7 +115,7 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     writer = speaker or _name(view, sender)
     carrier = _name(view, sender) if speaker else None
     if answer is None or question is None:
-        return NoteOrigin(writer, carrier, kept=is_kept(version))
+        return NoteOrigin(writer, carrier, kept=is_kept_note(version))
     other = read_other_side(db, view, question.record, name_of(answer))
     can_reply = answer.author != view.me and not (speaker and other and other.problem)
     return NoteOrigin(
@@ -123,7 +123,7 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
         carrier,
         cid_text(answer.item_id),
         cid_text(name_of(answer)),
-        kept=is_kept(version),
+        kept=is_kept_note(version),
         reply_name=writer if can_reply else None,
     )
 
@@ -159,7 +159,7 @@ def warn_of_lost_notes(
         return
     side = read_side(db, item)
     for answer in thread_of(side).values():
-        if answer.note is None or has_ended(db, answer.note):
+        if answer.enclosure is None or has_ended(db, answer.enclosure):
             continue
         fate = "is deleted too" if dropped is None else _fate(side, answer, dropped)
         if not fate:
@@ -167,7 +167,7 @@ def warn_of_lost_notes(
         is_for_me = side.owner == view.me and side.referral is None and answer.post.author != view.me
         advice = "; to keep it, make a private copy first" if is_for_me else ""
         yield f"{_described(db, view, side, answer)} {fate}{advice}"
-        for kept in kept_copies(db, answer.note, side.owner):
+        for kept in kept_copies(db, answer.enclosure, side.owner):
             yield _kept_fate(view, side, kept, fate)
 
 
@@ -176,7 +176,7 @@ def warn_of_kept_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -
     if state_of(db, item).kind != "question" or (side := read_side(db, item)).referral:
         return
     for answer in thread_of(side).values():
-        if answer.note and answer.carrier:
+        if answer.enclosure and answer.carrier:
             note = _described(db, view, side, answer)
             yield f"the people to whom it was passed on keep the question, since {note} would go with it"
             return
@@ -184,14 +184,14 @@ def warn_of_kept_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -
 
 def _fate(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
     """Say whether a note goes with some records. A referral ends with the version that it quotes."""
-    if answer.post.name in map(name_of, (record for record in dropped if not record.is_item)):
+    if answer.post.comment_id in map(name_of, (record for record in dropped if not record.is_item)):
         return "is deleted too"
     versions = {record.id for record in dropped if record.is_item}
     if not versions or answer.carrier is None or side.referral is not None:
         return ""
-    for way in progress_of(side):
+    for way in forwarding_reports(side):
         if (way.carrier, way.referral) == (answer.carrier, answer.post.comment.via):
-            return "is deleted too" if way.quoted in versions else ""
+            return "is deleted too" if way.quoted_version in versions else ""
     # Only the asker learns which version was quoted, and not from release 0.7.
     return "may be deleted too"
 

@@ -10,8 +10,14 @@ from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.referrals import Conversation, PassedOn
 from pkn_protocol.questions.crossing import ForwardingObstacle
 from pkn_protocol.questions.facts import Post, Side
-from pkn_protocol.questions.state import QuestionStatus, choice_of, progress_of, solution_of, state_of
-from pkn_protocol.questions.thread import ThreadEntry, spoken_words, surplus_copies, thread_of
+from pkn_protocol.questions.state import (
+    QuestionStatus,
+    forwarding_reports,
+    question_status_of,
+    solution_choice_of,
+    solution_of,
+)
+from pkn_protocol.questions.thread import ThreadEntry, duplicate_copies, strip_fallback_text, thread_of
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.referrals import CLOSED
@@ -26,21 +32,21 @@ from pknd.storage.store.settings import SKIPPED
 
 
 def conversation_of(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
-    choice = choice_of(side)
+    choice = solution_choice_of(side)
     solution = solution_of(side)
-    edited = choice.answer if choice and not choice.holds else None
+    edited = choice.answer if choice and not choice.is_valid else None
     progress = [
         PassedOn(did_key(way.carrier), view.name(way.carrier)[0], way.time, ended=way.has_ended)
-        for way in progress_of(side)
+        for way in forwarding_reports(side)
         if side.owner == view.me and view.steps.get(way.carrier) == 1
     ]
     referrals = (passage.side for passage in read_passages(db, side, view.me))
     return Conversation(
-        state_of(side, view).value,
+        question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
-        solution=cid_text(solution.name) if solution else None,
+        solution=cid_text(solution.comment_id) if solution else None,
         solved_by=_credit(view, solution) if solution else None,
-        edited_solution=cid_text(edited.name) if edited else None,
+        edited_solution=cid_text(edited.comment_id) if edited else None,
         progress=_once_each(progress),
         referrals=tuple(
             cid_text(passed.item) for passed in referrals if passed.version and not passed.has_ended
@@ -60,7 +66,7 @@ def in_conversation(
         return comments
     side = read_side(db, question.record.item_id, records)
     thread = thread_of(side)
-    surplus = surplus_copies(side)
+    surplus = duplicate_copies(side)
     names = {parse_cid(comment.id) for comment in comments}
     shown = []
     for comment in comments:
@@ -77,11 +83,11 @@ def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.R
     if side is None or side.version is None or side.version.kind != "question" or side.owner is None:
         return ()
     solution = solution_of(side)
-    if solution and solution.name == name_of(answer):
+    if solution and solution.comment_id == name_of(answer):
         who = "you" if side.owner == view.me else view.name(side.owner)[0]
         return (f'your edit ends the mark "solved", which was for the earlier words; {who} can set it again',)
     is_sent = isinstance(answer.body, model.Comment) and answer.body.onward
-    if side.referral and is_sent and state_of(side, view) is QuestionStatus.SOLVED:
+    if side.referral and is_sent and question_status_of(side, view) is QuestionStatus.SOLVED:
         asker = side.referral.asker
         return (f"if this answer solved the question, the edit ends that mark; {asker} can mark it again",)
     return ()
@@ -92,7 +98,7 @@ def _described(
 ) -> Comment:
     post = contribution.post
     is_sent = post.comment.onward and post.author == view.me
-    other = other_side(side, view, post.name) if contribution.speaker or is_sent else None
+    other = other_side(side, view, post.comment_id) if contribution.speaker or is_sent else None
     if other and not is_sent and (other.go_between != post.author or post.author == view.me):
         other = None
     is_offer = post.comment.introduces and not is_sent
@@ -105,14 +111,14 @@ def _described(
     enclosure = cid_text(invitation.record.item_id) if invitation and has_invitation else None
     # An offer that has arrived needs no go-between any more.
     can_accept = (
-        is_offer and other is not None and other.crossing.takes_consent and bool(post.comment.encloses)
+        is_offer and other is not None and other.crossing.accepts_onward and bool(post.comment.encloses)
     )
     return replace(
         comment,
         reply_to=cid_text(contribution.parent) if contribution.parent else comment.reply_to,
         mark=CLOSED if post.comment.mark == CLOSED and post.author == side.owner else comment.mark,
         speaker=contribution.speaker,
-        words=spoken_words(post.comment, comment.text),
+        words=strip_fallback_text(post.comment, comment.text),
         note=note,
         enclosure=note.id if note else enclosure,
         aside=_aside(view, side, post),
@@ -137,7 +143,7 @@ def _aside(view: PeopleView, side: Side, post: Post) -> str:
         if side.audience in view.circles:
             return f"Only to {audience_label(view, side.audience or '')}"
         return "Only to you" if side.owner == view.me else f"Only to {view.name(side.owner)[0]}"
-    other = other_side(side, view, post.comment.about, post.name) if post.author == view.me else None
+    other = other_side(side, view, post.comment.about, post.comment_id) if post.author == view.me else None
     return f"Not passed on to {other.name}" if other and _stops(other, post) else ""
 
 

@@ -8,7 +8,7 @@ from functools import cached_property
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Quote
-from pkn_protocol.text.passages import Passages
+from pkn_protocol.text.passages import QuotableText
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
@@ -42,7 +42,7 @@ class QuoteFilter:
 
     @cached_property
     def _is_cleaned(self) -> bool:
-        return state_of(self._db, self._item).cleaned > 0
+        return state_of(self._db, self._item).max_level > 0
 
     @cached_property
     def _text(self) -> str:
@@ -50,8 +50,8 @@ class QuoteFilter:
         return "" if now is None else now.text
 
     @cached_property
-    def _passages(self) -> Passages:
-        return Passages(plain_prose(self._text))
+    def _passages(self) -> QuotableText:
+        return QuotableText(plain_prose(self._text))
 
     @cached_property
     def _texts(self) -> list[str]:

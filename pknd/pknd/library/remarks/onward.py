@@ -5,7 +5,12 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.referrals import Passing
-from pkn_protocol.questions.crossing import Crossing, ForwardingObstacle, addressee_of, crossing_of
+from pkn_protocol.questions.crossing import (
+    ForwardingObstacle,
+    ForwardingRoute,
+    addressee_of,
+    find_forwarding_route,
+)
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -28,9 +33,9 @@ _PROBLEMS = {
 
 @value_class
 class OtherSide:
-    """A `Crossing` in words."""
+    """A `ForwardingRoute` in words."""
 
-    crossing: Crossing
+    crossing: ForwardingRoute
     name: str
     readers: str
     """All who read a copy."""
@@ -46,7 +51,7 @@ def other_side(side: Side, view: PeopleView, about: Cid, written: Cid | None = N
     """Find the other side for a comment on a question, or for a reply to its comment `about`."""
     if side.version is None or side.version.kind != "question":
         return None
-    crossing = crossing_of(side, view, about, written)
+    crossing = find_forwarding_route(side, view, about, written)
     if crossing is None:
         return None
     carrier = view.name(crossing.carrier)[0]

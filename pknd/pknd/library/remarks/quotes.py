@@ -11,7 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records import model
-from pkn_protocol.text.passages import Passages, squeezed
+from pkn_protocol.text.passages import QuotableText, remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
@@ -79,7 +79,7 @@ class Quotes:
             return item
 
         def place(quote: Quote) -> Quote:
-            slot: Slot[str] = self.memo.slot(("found", quote), stamp=text.stamp)
+            slot: Slot[str] = self.memo.slot(("found", quote), stamp=text.digest)
             if (words := slot.value) is None:
                 span = text.find(in_record(quote))
                 words = slot.keep(text.text[slice(*span)] if span else "", 3 * len(quote.exact))
@@ -91,26 +91,26 @@ class Quotes:
 
         return await asyncio.to_thread(work)
 
-    async def _passages(self, item: ItemDetail) -> Passages | None:
+    async def _passages(self, item: ItemDetail) -> QuotableText | None:
         if item.spoken and item.media_type != "text/markdown":
             said = (*item.spoken, *item.heard)
             lines = (f"{one.speaker}: {one.text}" if one.speaker else one.text for one in said)
-            return await asyncio.to_thread(Passages, "\n".join(lines))
+            return await asyncio.to_thread(QuotableText, "\n".join(lines))
         if item.text is None:
             plain = item.document_text or (item.excerpt if item.has_page else "")
-            return await asyncio.to_thread(Passages, plain) if plain else None
+            return await asyncio.to_thread(QuotableText, plain) if plain else None
         slot: Slot[str] = self.memo.slot(("markup", item.text, item.media_type, item.title))
         if (markup := slot.value) is None:
             # A client may have asked for the text with the user's hidden comments.
             shared = await asyncio.to_thread(without_comments, item.text, item.media_type)
             markup = await self._renderer.text(shared, item.media_type, item.title, slot=slot)
-        kept: Slot[Passages] = self.memo.slot(("words", markup))
+        kept: Slot[QuotableText] = self.memo.slot(("words", markup))
 
-        def work() -> Passages:
+        def work() -> QuotableText:
             from pknd.formats.html.texts import cleaned  # A daemon starts without nh3.
 
             # Links keep the words that were written. The title of a target may be a secret of this reader.
-            return kept.keep(Passages(words_of(cleaned(markup, lambda _: None))), 10 * len(markup))
+            return kept.keep(QuotableText(words_of(cleaned(markup, lambda _: None))), 10 * len(markup))
 
         return kept.value or await asyncio.to_thread(work)
 
@@ -125,7 +125,7 @@ def with_words(quote: Quote, words: str | None, item: ItemDetail) -> Quote:
     """
     if not words:
         return quote if item.text_state is TextState.CUT or item.document_cut else replace(quote, state=GONE)
-    if squeezed(words) == squeezed(quote.exact):
+    if remove_whitespace(words) == remove_whitespace(quote.exact):
         return replace(quote, state=PRESENT)
     return replace(quote, state=CHANGED, now=words)
 
@@ -138,7 +138,7 @@ def in_reply(quote: model.Quote) -> Quote:
 
 def in_record(quote: Quote) -> model.Quote:
     return model.Quote(
-        quote.exact, quote.before, quote.after, model.Twins(*quote.twins) if quote.twins else None
+        quote.exact, quote.before, quote.after, model.QuoteOccurrence(*quote.twins) if quote.twins else None
     )
 
 

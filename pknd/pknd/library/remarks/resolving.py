@@ -8,7 +8,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.quotes import THREAD_MARKS, last_marks
+from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, current_marks
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import get
@@ -26,7 +26,7 @@ def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> lis
         one
         for one in marked_replies(db, first.item_id, name)
         if isinstance(one.body, Comment)
-        and (one.body.mark in THREAD_MARKS and one.body.about == name and one.author not in view.blocked)
+        and (one.body.mark in THREAD_MARK_TEXTS and one.body.about == name and one.author not in view.blocked)
         and (
             first.audience is not None
             or one.author in (first.author, view.me)
@@ -58,4 +58,4 @@ def followed(marks: list[Record]) -> tuple[Cid, ...]:
 
     The next such reply lists these ids as its predecessors, so it overrides them even if clocks are wrong.
     """
-    return tuple(sorted(one.id for one in last_marks(marks)[: limits.REPLACES]))
+    return tuple(sorted(one.id for one in current_marks(marks)[: limits.REPLACES]))

@@ -53,12 +53,12 @@ def check_readers(
     """
     state = state_of(db, present_id(db, item))
     seen = [cid for one in shown if (cid := named_item(f"pkn:{one}"))]
-    if state.item != item or (seen and state.was and not _has_any(db, item, seen)):
+    if state.item != item or (seen and state.earlier_items and not _has_any(db, item, seen)):
         code = ErrorCode.CONFLICT
     elif (
         typed
         and not seen
-        and state.was
+        and state.earlier_items
         and not _names(db, typed, item)
         and _just_widened(db, view, item, now)
     ):

@@ -15,16 +15,22 @@ from pkn_protocol.control.references import split_version
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS
-from pkn_protocol.pages.rules import first_state
+from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Share, Tagging
-from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
-from pkn_protocol.records.recognised import is_part
-from pkn_protocol.records.referrals import ANSWER_BYTES, CLOSED, CLOSED_TEXT, referral_in, status_of
+from pkn_protocol.records.quotes import (
+    RESOLVED,
+    THREAD_MARK_TEXTS,
+    is_resolved,
+    quote_prefix,
+    text_without_quote,
+)
+from pkn_protocol.records.recognised import is_recognised_part
+from pkn_protocol.records.referrals import CLOSED, CLOSED_TEXT, MAX_ANSWER_BYTES, referral_in, status_of
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
@@ -130,7 +136,7 @@ class Remarks:
                     f"{_called(held)} was not passed on to you, and this is no reply to a passed-on answer"
                 )
                 raise DomainError(ErrorCode.CONFLICT, message, "send an ordinary comment")
-            body = replace(body, onward=other.crossing.takes_consent)
+            body = replace(body, onward=other.crossing.accepts_onward)
         if enclosed:
             body = replace(
                 body, encloses=enclosed.note, introduces=enclosed.introduces, for_readers=enclosed.for_readers
@@ -143,7 +149,7 @@ class Remarks:
             ):
                 raise DomainError(ErrorCode.NOT_YOURS, "only the person who asked can close a question")
             return await self._write(state, held, "comment", Comment(held.record.id, text, mark=CLOSED))
-        if request.mark in THREAD_MARKS:
+        if request.mark in THREAD_MARK_TEXTS:
             return await self._resolve(state, held, Comment(about, text, mark=request.mark))
         if request.mark is None and request.quote is None:
             return await self._write(
@@ -196,7 +202,7 @@ class Remarks:
         view = self._people.view
         first = await self._env.store.read(lambda db: first_of_thread(db, body.about))
         marks = await self._env.store.read(lambda db: thread_marks(db, first, view))
-        if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARKS.values():
+        if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARK_TEXTS.values():
             return self.told(first, held, unchanged=True)
         return await self._write(
             state, held, "comment", replace(body, about=name_of(first), base=followed(marks))
@@ -243,21 +249,25 @@ class Remarks:
             raise DomainError(
                 ErrorCode.CONFLICT, "a suggestion cannot be edited", "delete it, and make a new one"
             )
-        if is_part(record):
+        if is_recognised_part(record):
             raise DomainError(ErrorCode.CONFLICT, "these are recognised words", "correct them on their file")
-        if body.mark in THREAD_MARKS or status_of(record):
+        if body.mark in THREAD_MARK_TEXTS or status_of(record):
             raise DomainError(
                 ErrorCode.CONFLICT, "this reply is a mark, and cannot be edited", "write another"
             )
         text = request.text if body.mark not in MARK_TEXTS else _with_mark(request.text, body.mark)
-        text = checked_text(without_petnames(self._people.view, text, before=own_words(body)), "comment")
+        text = checked_text(
+            without_petnames(self._people.view, text, before=text_without_quote(body)), "comment"
+        )
         # The comment stays with the old item if that has got other readers.
         item = await self._env.store.read(
             lambda db: (
                 current_version(db, record.item_id) or find_record(db, cid_text(record.item_id), follow=False)
             )
         )
-        if text == await self._env.store.read(lambda db: own_words(body, as_written(db, record, body.text))):
+        if text == await self._env.store.read(
+            lambda db: text_without_quote(body, as_written(db, record, body.text))
+        ):
             said = self.told(record, item, unchanged=True)
         else:
             notes = await self._env.store.read(lambda db: warn_of_ended_mark(db, self._people.view, record))
@@ -429,14 +439,14 @@ class Remarks:
             keys, unreached = await self._env.store.read(
                 partial(comment_mentions, view=self._people.view, item=held.record.item_id, text=body.text)
             )
-            start = repetition(body.quote)
+            start = quote_prefix(body.quote)
             body = replace(body, mentions=keys, text=start + body.text)
             if body.quote is not None:
                 _check_size(body.text, "comment with its quote")
                 hidden = [(at + len(start.encode()), data) for at, data in hidden]
             warnings += unreached
             if body.onward:
-                _check_size(body.text, "answer", ANSWER_BYTES)
+                _check_size(body.text, "answer", MAX_ANSWER_BYTES)
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
@@ -454,7 +464,7 @@ class Remarks:
             raise
         told = self.told(record, held)
         if isinstance(body, Comment):
-            view, words = self._people.view, own_words(body)
+            view, words = self._people.view, text_without_quote(body)
             # An enclosure is meant to have fewer readers than its comment.
             words = words.replace(f"(pkn:{cid_text(body.encloses)})", "") if body.encloses else words
             notes = await self._env.store.read(
@@ -505,19 +515,19 @@ class Remarks:
 def audience_of_remark(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> str:
     """Choose the recipients of a comment or rating, so that it reaches all readers of the item."""
     state = state_of(db, held.record.item_id)
-    if state.begun_by is None:
-        state = first_state(held.record)
+    if state.creator is None:
+        state = initial_state(held.record)
     if state.audience is None:
         return PUBLIC
-    if state.begun_by is None or state.begun_by == view.me or state.circle is not None:
+    if state.creator is None or state.creator == view.me or state.circle is not None:
         return state.audience
     # Only the author knows who their "trusted people" are, so the author forwards the remark.
-    return circle_of_one(state.begun_by)
+    return circle_of_one(state.creator)
 
 
 def _with_mark(text: str, mark: str) -> str:
     """Prefix a comment with its verdict in words ("Out of date"). Older releases show only the text."""
-    marks = MARK_TEXTS | THREAD_MARKS | {CLOSED: CLOSED_TEXT}
+    marks = MARK_TEXTS | THREAD_MARK_TEXTS | {CLOSED: CLOSED_TEXT}
     if (words := marks.get(mark)) is None:
         known = ", ".join(marks)
         raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {known}")

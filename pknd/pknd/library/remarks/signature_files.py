@@ -12,8 +12,8 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.sign_offs.marks import SignOff, age
-from pkn_protocol.sign_offs.proof import MAX_CONTENT_BYTES, proof_lines, sealed_proof
+from pkn_protocol.sign_offs.marks import SignOff, sign_off_sort_key
+from pkn_protocol.sign_offs.proof import MAX_CONTENT_BYTES, proof_lines, seal_proof
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -51,7 +51,11 @@ def signature_file(
 ) -> bytes:
     """Write the sign-offs on `versions`. Raises DomainError if this machine lacks a part."""
     check_size(versions)
-    keys, circle, marks = env.keys, versions[0].audience, [one.record for one in sorted(said, key=age)]
+    keys, circle, marks = (
+        env.keys,
+        versions[0].audience,
+        [one.record for one in sorted(said, key=sign_off_sort_key)],
+    )
     signing = [(one.author, one.by) for one in (*versions, *marks)]
     devices = []
     for author, device in dict.fromkeys([*signing, (keys.author, keys.device)]):
@@ -62,7 +66,7 @@ def signature_file(
     names = {one.author: public_name(view, circle, one.author) for one in marks}
     lines = proof_lines([(one, _content(db, env, one)) for one in versions], marks, devices, names)
     name = public_name(view, circle, keys.author)
-    return sealed_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
+    return seal_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
 
 
 def _content(db: sqlite3.Connection, env: Environment, version: Record) -> bytes | None:

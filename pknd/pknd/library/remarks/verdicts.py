@@ -12,7 +12,7 @@ from itertools import islice
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE, Verdict, mark_note
-from pkn_protocol.questions.state import choice_of, date_of
+from pkn_protocol.questions.state import effective_time_of, solution_choice_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item
 from pknd.base.errors import DomainError
@@ -108,26 +108,26 @@ def _time(db: sqlite3.Connection, comment: StoredRecord) -> int:
 
 def _solved(db: sqlite3.Connection, question: Cid, view: PeopleView) -> tuple[Verdict, ...]:
     side = read_side(db, question)
-    choice = choice_of(side)
-    if choice is None or choice.answer is None or not choice.holds:
+    choice = solution_choice_of(side)
+    if choice is None or choice.answer is None or not choice.is_valid:
         return ()
     mark = choice.mark
     verdict = Verdict(
-        cid_text(mark.name),
+        cid_text(mark.comment_id),
         did_key(mark.author),
         *view.name(mark.author),
         own=mark.author == view.me,
-        time=date_of(side, mark),
+        time=effective_time_of(side, mark),
         mark=SOLVED,
         note=mark_note(mark.comment.text, SOLVED),
-        answer=cid_text(choice.answer.name),
+        answer=cid_text(choice.answer.comment_id),
     )
     return (verdict,)
 
 
 def _read_as_one(db: sqlite3.Connection, held: StoredRecord) -> list[Cid]:
     state = state_of(db, held.record.item_id)
-    return list(state.wording.merged) if state.is_current(held.record.id) else [held.record.id]
+    return list(state.text_merge.merged) if state.is_current(held.record.id) else [held.record.id]
 
 
 def base_of_mark(

@@ -17,7 +17,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
-from pkn_protocol.records.quotes import is_resolved, own_words
+from pkn_protocol.records.quotes import is_resolved, text_without_quote
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.remarks.answer_notes import origin_of, speaker_of
@@ -83,7 +83,7 @@ def comments_of(
             cid_text(name),
             *called[author],
             written.get(name, record.time),
-            own_words(record.body, text),
+            text_without_quote(record.body, text),
             own=author == view.me,
             reply_to=cid_text(names.get(about, about)) if is_reply else None,
             distance=view.distance(author, record.audience),
@@ -111,7 +111,7 @@ def with_marks(
     If the user may accept suggested edits, also add the undecided ones from before an audience change.
     """
     state = state_of(db, shown[0].record.item_id)
-    if state.was and governs(state, view):
+    if state.earlier_items and governs(state, view):
         # The newest arrival stands in for the clock.
         [now] = db.execute("SELECT received FROM record ORDER BY rowid DESC LIMIT 1").fetchone()
         for one in waiting_suggestions(db, earlier_items(db, state.item), now):

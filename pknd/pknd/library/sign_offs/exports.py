@@ -22,8 +22,8 @@ from pkn_protocol.control.sign_offs import (
     tally,
 )
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
-from pkn_protocol.sign_offs.marks import age
-from pkn_protocol.sign_offs.proof import SUFFIX
+from pkn_protocol.sign_offs.marks import sign_off_sort_key
+from pkn_protocol.sign_offs.proof import PROOF_SUFFIX
 from pknd.base.errors import DomainError
 from pknd.library.remarks.signature_files import check_size, file_name, signature_file
 from pknd.library.sign_offs.ledger import Ledger
@@ -104,7 +104,10 @@ def signed_versions(ledger: Ledger, named: set[str]) -> list[StoredRecord]:
     These must include the version ids in `named`. If `named` is empty, choose the latest signed text.
     """
     ledger.check_may_see()
-    bases = [set(one.base) for one in sorted(ledger.marks(READ) + ledger.approvals, key=age, reverse=True)]
+    bases = [
+        set(one.base)
+        for one in sorted(ledger.marks(READ) + ledger.approvals, key=sign_off_sort_key, reverse=True)
+    ]
     fitting = [one for one in bases if named <= set(map(cid_text, one))]
     if not fitting:
         raise DomainError(ErrorCode.CONFLICT, f"nobody has signed {'this version' if named else 'it yet'}")
@@ -126,7 +129,9 @@ def proof_of(env: Environment, ledger: Ledger, versions: list[StoredRecord]) -> 
     base = {one.record.id for one in versions}
     every = ledger.marks(READ) + ledger.approvals
     signatures = [one for one in every if set(one.base) == base]
-    firsts = [one.first for one in ledger.requests if one.first.is_first and set(one.first.base) == base]
+    firsts = [
+        one.first for one in ledger.requests if one.first.starts_request and set(one.first.base) == base
+    ]
     data = signature_file(ledger.db, env, ledger.view, [one.record for one in versions], signatures + firsts)
     text = ledger.text(base)
     others: set[frozenset[Cid]] = {frozenset(one.base) for one in every} - {frozenset(base)}
@@ -136,5 +141,5 @@ def proof_of(env: Environment, ledger: Ledger, versions: list[StoredRecord]) -> 
     missing = tally(len(every) - len(signatures) - elsewhere, elsewhere)
     warning = f"{missing} on other texts, not in this file: {left_out}"
     title = getattr(versions[0].record.body, "title", "")
-    file = file_name(title, f"signatures on {text.words}{SUFFIX}")
+    file = file_name(title, f"signatures on {text.words}{PROOF_SUFFIX}")
     return Exported(file, data.decode(), FILE_REVEALS, reads, text, (warning,) if others else (), approvals)

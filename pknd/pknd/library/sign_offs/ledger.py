@@ -28,7 +28,13 @@ from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.sign_offs.marks import SignOff, SignOffRequest, age, requests_among, sign_off_of
+from pkn_protocol.sign_offs.marks import (
+    SignOff,
+    SignOffRequest,
+    find_requests,
+    parse_sign_off,
+    sign_off_sort_key,
+)
 from pkn_protocol.teams.team import readers_of
 from pknd.base.errors import DomainError
 from pknd.library.remarks.signature_files import public_name
@@ -59,7 +65,7 @@ class Ledger:
         self.circle = view.circles.get(state.circle or "")
         self.members = view.members(state.circle or "")
         self.is_admin = self.circle is not None and view.me in self.circle.admins
-        self.present = state.wording.merged or state.heads[:1]
+        self.present = state.text_merge.merged or state.heads[:1]
         self.is_open = self.circle is not None and bool(state.heads) and not state.is_trashed
         self._shown = shown or self.present
         self._held: dict[Cid, StoredRecord] = {}
@@ -71,19 +77,19 @@ class Ledger:
             return []
         held = marked(self.db, self.state.item, mark, author=author, naming=naming)
         self._held |= {one.record.id: one for one in held}
-        found = (sign_off_of(one.record) for one in held if one.record.audience == self.state.circle)
-        return sorted(filter(None, found), key=age)
+        found = (parse_sign_off(one.record) for one in held if one.record.audience == self.state.circle)
+        return sorted(filter(None, found), key=sign_off_sort_key)
 
     @cached_property
     def requests(self) -> list[SignOffRequest]:
         asking = self.marks(PLEASE_READ)
         ending = self.marks(REQUEST_ENDED) if asking else []
-        found = requests_among(asking + ending, partial(has_admin_right, self.db))
+        found = find_requests(asking + ending, partial(has_admin_right, self.db))
         return [one for one in found if one.first.asker not in self.view.blocked]
 
     @cached_property
     def open_requests(self) -> list[SignOffRequest]:
-        return [one for one in self.requests if one.ended is None] if self.is_open else []
+        return [one for one in self.requests if one.ended_by is None] if self.is_open else []
 
     @cached_property
     def approvals(self) -> list[SignOff]:
@@ -101,19 +107,19 @@ class Ledger:
         return self.is_admin or request.first.asker == self.view.me
 
     def waits(self, request: SignOffRequest) -> bool:
-        is_open = self.is_open and request.ended is None and request.asks(self.view.me)
-        return is_open and not any(request.name in one.answers for one in self.own_reads)
+        is_open = self.is_open and request.ended_by is None and request.is_addressed_to(self.view.me)
+        return is_open and not any(request.request_id in one.answers for one in self.own_reads)
 
     def asked(self, request: SignOffRequest) -> set[AuthorId]:
-        return {one for one in self.members if request.asks(one)}
+        return {one for one in self.members if request.is_addressed_to(one)}
 
     def answers(self, request: SignOffRequest) -> dict[AuthorId, SignOff]:
         """Return the first signature of each person whom a read request asks, including former members."""
-        found = reversed(self.marks(READ, naming=request.name))
+        found = reversed(self.marks(READ, naming=request.request_id))
         return {
             who: one
             for one in found
-            if request.name in one.answers and request.asks(who := one.record.author)
+            if request.request_id in one.answers and request.is_addressed_to(who := one.record.author)
         }
 
     def without_text(self, people: Iterable[AuthorId]) -> set[AuthorId]:
@@ -123,7 +129,7 @@ class Ledger:
 
     def shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
         """Return the members among `people` who cannot decrypt a read request or the item's current text."""
-        scopes = {self._held[one.record.id].scope for one in request.said}
+        scopes = {self._held[one.record.id].scope for one in request.sign_offs}
         blind = {person for person, epochs in self._limits(people) if scopes.isdisjoint(epochs)}
         return blind | self.without_text(people)
 
@@ -140,10 +146,10 @@ class Ledger:
         found = [one for one in among if self.manages(one)]
         if not typed:
             return min(
-                found, key=lambda one: (bool(one.ended), one.first.asker != self.view.me), default=None
+                found, key=lambda one: (bool(one.ended_by), one.first.asker != self.view.me), default=None
             )
         start = "bafyrei" + typed.lower().removeprefix("bafyrei")
-        if len(found := [one for one in found if cid_text(one.name).startswith(start)]) != 1:
+        if len(found := [one for one in found if cid_text(one.request_id).startswith(start)]) != 1:
             raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{typed!r} names no request that you can use here")
         return found[0]
 
@@ -197,9 +203,9 @@ class Ledger:
     def described(self, request: SignOffRequest) -> ReadRequest:
         first, newest = request.first, request.newest
         found = ReadRequest(
-            cid_text(request.name),
+            cid_text(request.request_id),
             cid_text(self.state.item),
-            self.state.wording.title,
+            self.state.text_merge.title,
             "" if self.circle is None else self.circle.name,
             self.person(first.asker),
             first.record.time,
@@ -207,9 +213,9 @@ class Ledger:
             self.people(newest.people),
             newest.due,
             newest.note,
-            None if request.ended is None else request.ended.record.time,
+            None if request.ended_by is None else request.ended_by.record.time,
             self.waits(request),
-            request.reminded(self.view.me),
+            request.last_reminder_time(self.view.me),
         )
         return replace(found, manages=self.manages(request))
 
@@ -220,7 +226,7 @@ class Ledger:
             return found
         asked = self.asked(request)
         missing = asked - self.answers(request).keys()
-        shut_out = self.people(self.shut_out(request, missing)) if request.ended is None else ()
+        shut_out = self.people(self.shut_out(request, missing)) if request.ended_by is None else ()
         return replace(found, asked=len(asked), signed=len(asked) - len(missing), shut_out=shut_out)
 
     def _telling(self, records: Iterable[Record]) -> Signature | None:
@@ -260,7 +266,7 @@ class Ledger:
         last = {one.record.author: one for one in reads}
         signed = last if request is None else self.answers(request)
         missing = set() if request is None else self.asked(request) - signed.keys()
-        shut_out = self.shut_out(request, missing) if request and request.ended is None else set()
+        shut_out = self.shut_out(request, missing) if request and request.ended_by is None else set()
         signers = [
             Signer(
                 self.person(who),
@@ -268,15 +274,17 @@ class Ledger:
                 SIGNED if who in signed else SHUT_OUT if who in shut_out else WAITING,
                 self.signature(signed[who].record) if who in signed else None,
                 self.signature(last[who].record) if who in last and who not in signed else None,
-                None if request is None else request.reminded(who),
+                None if request is None else request.last_reminder_time(who),
                 who not in self.members,
             )
             for who in {*signed, *missing}
         ]
-        texts = dict.fromkeys(self.text(one.base) for one in sorted(reads + self.approvals, key=age)[::-1])
+        texts = dict.fromkeys(
+            self.text(one.base) for one in sorted(reads + self.approvals, key=sign_off_sort_key)[::-1]
+        )
         return SignOffRecord(
             cid_text(self.state.item),
-            self.state.wording.title,
+            self.state.text_merge.title,
             "" if self.circle is None else self.circle.name,
             None if request is None else self.counted(request),
             tuple(sorted(signers, key=lambda one: (one.person.author_name.casefold(), one.person.author))),

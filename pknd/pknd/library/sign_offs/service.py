@@ -37,7 +37,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment
-from pkn_protocol.sign_offs.marks import MAX_ANSWERED_REQUESTS, WORDS, SignOffRequest, calendar_day
+from pkn_protocol.sign_offs.marks import MARK_TEXTS, MAX_ANSWERED_REQUESTS, SignOffRequest, valid_date_or_none
 from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -142,7 +142,7 @@ class SignOffs:
             nothing = "no admin has approved it" if wanted.approved else "you have not signed or confirmed it"
             raise DomainError(ErrorCode.CONFLICT, nothing)
         texts = []
-        for ids in (list(map(parse_cid, signature.text.versions)), state.wording.merged):
+        for ids in (list(map(parse_cid, signature.text.versions)), state.text_merge.merged):
             held = await store.read(partial(held_versions, ids=ids))
             is_whole = len(held) == len(ids) and all(one.record.item_id == state.item for one in held)
             text = await fetch_versions(store, self._contents, held, _FETCH_SECONDS) if is_whole else None
@@ -150,7 +150,9 @@ class SignOffs:
                 raise DomainError(ErrorCode.NO_PAYLOAD, "a version is no text, or is not on this computer")
             texts.append(text.text)
         diff = await compared(partial(unified_diff, texts[0], texts[1], (signature.text.words, "now")))
-        return ChangesSince(cid_text(state.item), signature, diff, tuple(map(cid_text, state.wording.merged)))
+        return ChangesSince(
+            cid_text(state.item), signature, diff, tuple(map(cid_text, state.text_merge.merged))
+        )
 
     async def to_sign(self, ref: str) -> TextToSign:
         """Find the text that the user would sign with `ref`, and tell whether the user knows that text.
@@ -187,7 +189,7 @@ class SignOffs:
         def plan(ledger: Ledger) -> _Mark | Cid:
             base = _base(ledger, ref, request.shown)
             waiting = [one for one in ledger.open_requests if ledger.waits(one)]
-            answers: list[Value] = [CidLink(one.name) for one in waiting if _answers(ledger, base, one)]
+            answers: list[Value] = [CidLink(one.request_id) for one in waiting if _answers(ledger, base, one)]
             same = [one for one in ledger.own_reads if set(one.base) == set(base)]
             if same and not answers:
                 return same[-1].record.id
@@ -195,7 +197,7 @@ class SignOffs:
                 ledger.state,
                 READ,
                 base,
-                WORDS[READ],
+                MARK_TEXTS[READ],
                 {"answers": answers[:MAX_ANSWERED_REQUESTS]} if answers else {},
             )
 
@@ -216,7 +218,7 @@ class SignOffs:
         def plan(ledger: Ledger) -> _Mark | Cid:
             own = (one for one in ledger.approvals if one.record.author == ledger.view.me)
             same = next((one.record.id for one in own if set(one.base) == set(base)), None)
-            return same or _Mark(ledger.state, APPROVED, base, WORDS[APPROVED], {})
+            return same or _Mark(ledger.state, APPROVED, base, MARK_TEXTS[APPROVED], {})
 
         async with self._writing:
             base = await self._as_one(ref, await self._read(ref, check))
@@ -255,8 +257,8 @@ class SignOffs:
                 )
             said, newest = (people, due or same.newest.due, note or same.newest.note), same.newest
             if (set(people), *said[1:]) == (set(newest.people), newest.due, newest.note):
-                return newest.record.id, same.name, []
-            return _asking(ledger, same.first.base, *said, repeats=same), same.name, []
+                return newest.record.id, same.request_id, []
+            return _asking(ledger, same.first.base, *said, repeats=same), same.request_id, []
 
         async with self._writing:
             base, people = await self._read(ref, check)
@@ -297,7 +299,7 @@ class SignOffs:
                     "have its owner save a new version, and remind then",
                 )
             written = await self._write(ref, PLEASE_READ, mark)
-        return await self._with_people(written, request.name, people)
+        return await self._with_people(written, request.request_id, people)
 
     async def end(self, ref: str, choice: RequestChoice) -> SignOffWritten:
         """End a read request. Its signatures are kept."""
@@ -319,7 +321,7 @@ class SignOffs:
         """Sign and store the sign-off `mark`. Given an existing sign-off's id, report it as unchanged."""
 
         def told(ledger: Ledger) -> SignOffWritten:
-            item, title = cid_text(ledger.state.item), ledger.state.wording.title
+            item, title = cid_text(ledger.state.item), ledger.state.text_merge.title
             if isinstance(mark, _Mark):
                 return SignOffWritten("", item, title, kind, ledger.text(mark.base))
             base = getattr(held_versions(ledger.db, [mark])[0].record.body, "base", ())
@@ -346,7 +348,7 @@ class SignOffs:
         """
 
         def work(ledger: Ledger) -> SignOffWritten:
-            request = next((one for one in ledger.requests if one.name == name), None)
+            request = next((one for one in ledger.requests if one.request_id == name), None)
             if request is None:
                 return written
             missing = set(people) or ledger.asked(request) - ledger.answers(request).keys()
@@ -397,7 +399,7 @@ class SignOffs:
     def _checked_day(self, typed: str | None) -> str | None:
         if not typed:
             return None
-        if calendar_day(typed) is None:
+        if valid_date_or_none(typed) is None:
             raise DomainError(ErrorCode.BAD_REQUEST, f"{typed!r} is no date", "write it like 2027-03-19")
         if date.fromisoformat(typed) < datetime.fromtimestamp(self._env.now() / 1000).date():
             raise DomainError(ErrorCode.BAD_REQUEST, f"the date {typed} has passed", "choose a later one")
@@ -475,11 +477,11 @@ def _open_request(ledger: Ledger, typed: str | None) -> SignOffRequest:
 
 
 def _naming(request: SignOffRequest) -> dict[str, Value]:
-    return {"request": CidLink(request.name), "asker": request.first.asker}
+    return {"request": CidLink(request.request_id), "asker": request.first.asker}
 
 
 def _ending(ledger: Ledger, request: SignOffRequest) -> _Mark:
-    return _Mark(ledger.state, REQUEST_ENDED, request.first.base, WORDS[REQUEST_ENDED], _naming(request))
+    return _Mark(ledger.state, REQUEST_ENDED, request.first.base, MARK_TEXTS[REQUEST_ENDED], _naming(request))
 
 
 def _asking(
@@ -492,7 +494,7 @@ def _asking(
     repeats: SignOffRequest | None = None,
 ) -> _Mark:
     names = "".join(f" @{' '.join(ledger.public_name(one).split())[:32]}" for one in people)
-    text = f"{WORDS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
+    text = f"{MARK_TEXTS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
     fields: dict[str, Value] = {"due": due} if due else {}
     return _Mark(
         ledger.state, PLEASE_READ, base, text, fields | (_naming(repeats) if repeats else {}), people

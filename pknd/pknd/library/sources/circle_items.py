@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDINGS, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.sources import source_hash
-from pkn_protocol.records.targets import former_name, name_key
+from pkn_protocol.records.targets import hash_former_name, name_key
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.payloads import content_sizes
 from pknd.library.sources.file_versions import last_from_file, source_hash_of
@@ -73,11 +73,11 @@ def find_ended(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[st
         one for one in stated if isinstance(one, bytes)
     }
     # A placeholder of release 0.4 has no `source`, and neither has that of a page written in pkn.
-    names = {(state.path or TOP, former) for state in states for former in state.names[1:]}
+    names = {(state.path or TOP, former) for state in states for former in state.name_hashes[1:]}
     return {
         number
         for number, (folder, name) in (files.items() if hashes else ())
-        if source_hash(folder, name) in hashes or (folder, former_name(name_key(name))) in names
+        if source_hash(folder, name) in hashes or (folder, hash_former_name(name_key(name))) in names
     }
 
 
@@ -89,9 +89,9 @@ def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
     )
     names = defaultdict[str, set[bytes]](set)
     for (item,) in db.execute(query, (circle,)).fetchall():
-        if (state := state_of(db, item)).ended or state.cleaned:
+        if (state := state_of(db, item)).ended or state.max_level:
             # The first name of an ended item is its placeholder's.
-            names[state.path or TOP].update(state.names[1:] if state.ended else state.names)
+            names[state.path or TOP].update(state.name_hashes[1:] if state.ended else state.name_hashes)
     return names
 
 

@@ -5,13 +5,15 @@ from __future__ import annotations
 import sqlite3
 from pathlib import Path
 
-from pkn_protocol.file_formats import WRITTEN, note_suffixes, suffix_of
+from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes, suffix_of
 from pkn_protocol.pages.history import body_of
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import source_at
 
-_SUFFIXES = frozenset({*WRITTEN, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"})
+_SUFFIXES = frozenset(
+    {*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"}
+)
 
 
 def may_convert(path: Path) -> bool:

@@ -30,7 +30,7 @@ def may_have_erased_words(
     """Tell whether a file may still contain text from a version that an admin has erased."""
     if state.circle is None:
         return False
-    if source.record in state.late or (state.cleaned and not source.file.content):
+    if source.record in state.late_versions or (state.max_level and not source.file.content):
         return True
     drops = drops_of(db, state.item, by_admins=True)
     # Other drops name only remarks.

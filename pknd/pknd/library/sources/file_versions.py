@@ -31,9 +31,9 @@ def replaced_by_file(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source, me: AuthorId
 ) -> tuple[Cid, ...]:
     """List the versions that a changed file replaces. Text edits made in pkn are left out, to be merged."""
-    if source.record in state.late:
+    if source.record in state.late_versions:
         earlier = last_from_file(db, source.item)
-        return replaced_with(db, state.wording.merged if earlier is None else [earlier.id])
+        return replaced_with(db, state.text_merge.merged if earlier is None else [earlier.id])
     if (came := get(db, source.record)) is None:
         earlier = last_from_file(db, source.item)
         return (source.record,) if earlier is None else replaced_with(db, [earlier.id])
@@ -41,10 +41,10 @@ def replaced_by_file(
         return replaced_with(db, [source.record])
     # After a drop or an audience change, the source's version may have edits that the file lacks.
     dropped = dropped_versions(db, source.item)
-    if (dropped or state.was) and digest_of_content(stored.data or b"") != source.file.content:
+    if (dropped or state.earlier_items) and digest_of_content(stored.data or b"") != source.file.content:
         if (earlier := last_from_file(db, source.item)) is not None:
             return replaced_with(db, [earlier.id])
-        return (_base_before_audience_change(db, files, source) or min(dropped or state.was),)
+        return (_base_before_audience_change(db, files, source) or min(dropped or state.earlier_items),)
     # Own changes of fields alone are carried over, and need no merge.
     same = [one.id for one in own_heads(db, state, me) if stored_text(db, files, one) == stored]
     return replaced_with(db, [source.record, *same])

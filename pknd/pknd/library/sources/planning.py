@@ -176,7 +176,7 @@ def plan_file(
         same = not _has_other_bytes(file.path, came.record)
     # A reader's file is refused when it is signed.
     if is_locked and not same and not only_reads(people, state.circle):
-        owner = people.name(state.begun_by or people.me)[0]
+        owner = people.name(state.creator or people.me)[0]
         caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
         return plan(file, audience, why, is_erased=is_erased, caution=caution)
     return plan(
@@ -276,7 +276,7 @@ def next_version(
         own_heads(db, state, people.me),
         parsed.title,
     )
-    if came.id in state.late:
+    if came.id in state.late_versions:
         came = current.record
     newest = own[0] if own else came
     parsed = carried(

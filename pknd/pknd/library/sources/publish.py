@@ -278,7 +278,7 @@ def _bookmark_again(
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     parsed = with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request)
     state = state_of(db, record.item_id)
-    replaces = replaced_with(db, [record.id, *state.wording.merged])
+    replaces = replaced_with(db, [record.id, *state.text_merge.merged])
     draft = draft_next(state, record, parsed, replaces, has_new_text=is_new)
     return ToWrite(replace(draft, expires=None, web_page=web_page.saved), tuple(notes))
 

@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, DIRECTLY, NOT_AT_ALL, THROUGH_AUTHOR
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.pages.history import merged_type
+from pkn_protocol.pages.history import mergeable_type
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
@@ -23,7 +23,7 @@ def is_own(state: ItemState, me: AuthorId) -> bool:
 
     Anybody may have written the oldest stored version of such a page, so it proves nothing.
     """
-    return state.begun_by == me and (state.owner is not None or state.kind != PAGE)
+    return state.creator == me and (state.owner is not None or state.kind != PAGE)
 
 
 def is_own_version(state: ItemState, version: Record, me: AuthorId) -> bool:
@@ -78,7 +78,7 @@ def accepting_device(db: sqlite3.Connection, state: ItemState) -> str | None:
     """Find the device that accepts friends' edits to a wiki page on behalf of the page's owner."""
     if (state.audience, state.kind) != (TRUSTED, PAGE):
         return None
-    removed = {device.hex() for author, device in removed_devices(db) if author == state.begun_by}
+    removed = {device.hex() for author, device in removed_devices(db) if author == state.creator}
     return None if state.editors in removed else state.editors
 
 
@@ -90,7 +90,7 @@ def check_not_ended(state: ItemState) -> None:
 
 def check_not_late(state: ItemState, version: Record) -> None:
     """Refuse to publish a late text whole. A file has no draft, so restoring it is the only way."""
-    if version.id in state.late and merged_type(version):
+    if version.id in state.late_versions and mergeable_type(version):
         raise DomainError(
             ErrorCode.CONFLICT,
             "this version missed an erasure, and may have the erased words",

@@ -35,7 +35,7 @@ def history_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, pag
         for version, comment in accepted_by_version(db, item).items()
     }
     state = state_of(db, item)
-    concealed = [version for version in held_versions(db, state.late) if is_concealed(db, version)]
+    concealed = [version for version in held_versions(db, state.late_versions) if is_concealed(db, version)]
     shapes = (
         replace(version_of(one, number, state, view), suggested_by=writers.get(one.record.id))
         for number, one in found
@@ -64,7 +64,11 @@ def version_of(held: StoredRecord, number: int, state: ItemState, view: PeopleVi
         # The first version's id is also the item's id, which as a reference means the newest version.
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
-        hidden=None if held.shown else "late" if record.id in state.late else _why_hidden(record, view),
+        hidden=None
+        if held.shown
+        else "late"
+        if record.id in state.late_versions
+        else _why_hidden(record, view),
         writers=tuple(Contributor(*named(view, one), own=one == view.me) for one in item.writers),
     )
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Sequence
 
-from pkn_protocol.pages.history import VersionHistory, merged_type, wording_of
-from pkn_protocol.pages.state import Wording
+from pkn_protocol.pages.history import VersionHistory, mergeable_type, wording_of
+from pkn_protocol.pages.state import TextMerge
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.text.ancestry import run_merge, versions_in
+from pkn_protocol.text.ancestry import run_merge, versions_in_plan
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import count_conflicts
 from pkn_protocol.values import value_class
@@ -48,13 +48,15 @@ class ItemText:
         return with_earlier_comments(db, files, self.versions, self.text, me)
 
 
-def read_wording(db: sqlite3.Connection, files: BlockFiles, wording: Wording) -> ItemText | None:
+def read_wording(db: sqlite3.Connection, files: BlockFiles, wording: TextMerge) -> ItemText | None:
     """Read the versions in the merge plan `wording`, and merge their texts.
 
     Return None if a version is missing, too long, or not a text.
     """
     held = {
-        cid: one for cid in versions_in(wording.plan) if (one := get(db, cid)) and merged_type(one.record)
+        cid: one
+        for cid in versions_in_plan(wording.plan)
+        if (one := get(db, cid)) and mergeable_type(one.record)
     }
     texts = {cid: read_text(db, files, one, most=SHOWN_TEXT_BYTES) for cid, one in held.items()}
     if not wording.plan or any(texts.get(cid) is None for cid in wording.merged):
@@ -64,11 +66,11 @@ def read_wording(db: sqlite3.Connection, files: BlockFiles, wording: Wording) ->
         text = run_merge(wording.plan, texts.get).merged.text
     except TooDifferent:
         return read_wording(db, files, wording_of(merged[0].record))
-    return ItemText(merged, text, wording.title, wording.tags, merged_type(merged[0].record) or "")
+    return ItemText(merged, text, wording.title, wording.tags, mergeable_type(merged[0].record) or "")
 
 
 def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemText | None:
-    return read_wording(db, files, state_of(db, item).wording)
+    return read_wording(db, files, state_of(db, item).text_merge)
 
 
 def merged_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -> ItemText | None:
@@ -78,27 +80,27 @@ def merged_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -
     text cannot be read.
     """
     state = state_of(db, held.record.item_id)
-    is_other = state.is_current(held.record.id) and state.wording.merged != (held.record.id,)
-    return read_wording(db, files, state.wording) if is_other else None
+    is_other = state.is_current(held.record.id) and state.text_merge.merged != (held.record.id,)
+    return read_wording(db, files, state.text_merge) if is_other else None
 
 
 def text_of(db: sqlite3.Connection, files: BlockFiles, wanted: Sequence[StoredRecord]) -> ItemText | None:
     """Merge the texts of the `wanted` versions of an item. Return None unless all of them can be merged."""
     wording = wording_for(db, wanted)
     text = read_wording(db, files, wording)
-    return text if text is not None and not wording.beside and text.ids == wording.merged else None
+    return text if text is not None and not wording.unmerged and text.ids == wording.merged else None
 
 
-def wording_for(db: sqlite3.Connection, wanted: Sequence[StoredRecord]) -> Wording:
+def wording_for(db: sqlite3.Connection, wanted: Sequence[StoredRecord]) -> TextMerge:
     """Plan how to merge the `wanted` versions of an item. For its current versions, reuse the stored plan."""
     if len(ids := {one.record.id for one in wanted}) < 2:
-        return wording_of(wanted[0].record) if wanted else Wording()
+        return wording_of(wanted[0].record) if wanted else TextMerge()
     item = wanted[0].record.item_id
-    if ids == set((current := state_of(db, item).wording).merged):
-        return current._replace(beside=(), awaited=())
+    if ids == set((current := state_of(db, item).text_merge).merged):
+        return current._replace(unmerged=(), awaited=())
     history = _history(db, item, ids)
-    heads = sorted(ids & history.versions.keys(), key=history.age, reverse=True)
-    return history.wording(heads, heads[0], knowledge(db, item).has_text) if heads else Wording()
+    heads = sorted(ids & history.versions.keys(), key=history.sort_key, reverse=True)
+    return history.merge_heads(heads, heads[0], knowledge(db, item).has_text) if heads else TextMerge()
 
 
 def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> VersionHistory:
@@ -106,7 +108,7 @@ def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> Ve
     if not has_drops(db, item):
         recent = recent_history(db, item)
         for cid in versions:
-            recent.load(cid)
+            recent.load_version(cid)
         return recent
     return whole_history(db, item)
 

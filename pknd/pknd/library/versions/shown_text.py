@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from pkn_protocol.control.items import ItemDetail, Linked
 from pkn_protocol.control.references import split_version
-from pkn_protocol.pages.history import merged_type
-from pkn_protocol.pages.state import Wording
+from pkn_protocol.pages.history import mergeable_type
+from pkn_protocol.pages.state import TextMerge
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
@@ -38,7 +38,7 @@ async def fetch_shown(
     def find(db: sqlite3.Connection) -> tuple[StoredRecord, bool]:
         held = find_item(db, ref)
         state = state_of(db, held.record.item_id)
-        is_plain = state.wording.merged == (held.record.id,) and not state.wording.awaited
+        is_plain = state.text_merge.merged == (held.record.id,) and not state.text_merge.awaited
         # `ITEM@3` picks one version.
         return held, split_version(ref)[1] is None and state.is_current(held.record.id) and not is_plain
 
@@ -46,7 +46,7 @@ async def fetch_shown(
     if not is_merged:
         return held, None
     item = held.record.item_id
-    await _fetch(store, contents.bring_once, lambda db: state_of(db, item).wording, timeout_s)
+    await _fetch(store, contents.bring_once, lambda db: state_of(db, item).text_merge, timeout_s)
     if text := await store.read(lambda db: current_text(db, store.files, item)):
         return text.versions[0], text if len(text.versions) > 1 else None
     return held, None
@@ -56,7 +56,7 @@ async def fetch_current(
     store: Store, contents: ContentReader, item: Cid, timeout_s: float
 ) -> ItemText | None:
     """Read an item's text as its readers see it, fetching it if needed. None if it is unavailable."""
-    await _fetch(store, contents.bring, lambda db: state_of(db, item).wording, timeout_s)
+    await _fetch(store, contents.bring, lambda db: state_of(db, item).text_merge, timeout_s)
     return await store.read(lambda db: current_text(db, store.files, item))
 
 
@@ -74,7 +74,7 @@ async def fetch_versions(
 async def _fetch(
     store: Store,
     bring: Callable[[StoredRecord, float], Awaitable[bool]],
-    wording: Callable[[sqlite3.Connection], Wording],
+    wording: Callable[[sqlite3.Connection], TextMerge],
     timeout_s: float,
 ) -> None:
     clock, tried = asyncio.get_running_loop().time, set[Cid]()
@@ -84,7 +84,7 @@ async def _fetch(
         found = wording(db)
         texts = held_versions(db, [cid for cid in (*found.merged, *found.awaited) if cid not in tried])
         return next(
-            (one for one in texts if merged_type(one.record) and not is_complete(db, one.rowid)), None
+            (one for one in texts if mergeable_type(one.record) and not is_complete(db, one.rowid)), None
         )
 
     while clock() < deadline and (held := await store.read(missing)) is not None:

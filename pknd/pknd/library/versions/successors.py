@@ -85,16 +85,16 @@ def replaced_by(held: Sequence[StoredRecord], bases: Iterable[Cid]) -> tuple[Cid
 def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -> tuple[str, ...]:
     """Return a warning if an item's concurrent versions conflict, or cannot be merged."""
     state = state_of(db, written.item_id)
-    if written.id in state.late:
+    if written.id in state.late_versions:
         return ("an admin has erased words of it meanwhile, so your edit is not shown; it becomes a draft",)
-    if len(state.readable) < 2:
+    if len(state.readable_versions) < 2:
         return ()
     step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(written.item_id)})
-    text = read_wording(db, files, state.wording)
-    shown = state.wording.merged if text is None else text.ids
-    if len(shown) < len(state.readable):
+    text = read_wording(db, files, state.text_merge)
+    shown = state.text_merge.merged if text is None else text.ids
+    if len(shown) < len(state.readable_versions):
         behind = "" if written.id in shown else ", and readers see another one first"
-        return (Notice(f"it has {len(state.readable)} current versions now{behind}", step),)
+        return (Notice(f"it has {len(state.readable_versions)} current versions now{behind}", step),)
     if text is not None and text.conflicts:
         places = "one place" if text.conflicts == 1 else f"{text.conflicts} places"
         return (

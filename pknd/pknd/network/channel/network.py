@@ -236,7 +236,7 @@ class Network:
             return await self._dial(host, port, expected, DIALLED_ROUTE, None, person, await_turn)
         except ConnectionError as error:
             # macOS words its denial as a missing route.
-            if NoticeCode.NO_ROUTE.marks(*error.args) and not is_public(host) and self.is_lan_denied():
+            if NoticeCode.NO_ROUTE.matches(*error.args) and not is_public(host) and self.is_lan_denied():
                 raise ConnectionError(DENIED_NOTICE) from error
             raise
 

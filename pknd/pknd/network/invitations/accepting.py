@@ -110,7 +110,7 @@ class JoinService:
                     # A try that times out in the crowd looks like one to a machine that is off.
                     is_crowded = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
         is_other_person = all(
-            NoticeCode.ANOTHER_PERSON.marks(unreached.problem) for unreached in attempt.problems
+            NoticeCode.ANOTHER_PERSON.matches(unreached.problem) for unreached in attempt.problems
         )
         if (
             content.kind is Kind.CIRCLE
@@ -264,9 +264,9 @@ def checked_invitation(text: str) -> Invitation:
 
 
 def _has_problem(attempt: JoinAttempt, *codes: NoticeCode) -> bool:
-    return any(code.marks(unreached.problem) for unreached in attempt.problems for code in codes)
+    return any(code.matches(unreached.problem) for unreached in attempt.problems for code in codes)
 
 
 def _unusable_error(reason: str) -> DomainError:
-    hint = "ask the inviter to make room" if NoticeCode.TEAM_FULL.marks(reason) else "ask for a new one"
+    hint = "ask the inviter to make room" if NoticeCode.TEAM_FULL.matches(reason) else "ask for a new one"
     return DomainError(ErrorCode.CONFLICT, reason, hint)

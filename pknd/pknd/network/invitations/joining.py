@@ -163,8 +163,8 @@ class JoinAttempt:
     @property
     def is_unanswered(self) -> bool:
         problems = [unreached.problem for unreached in self.problems]
-        is_answered = self.admin_addresses or NoticeCode.CROWDED.marks(*problems)
-        return not is_answered and any(code.marks(*problems) for code in DIAL_ADVICE)
+        is_answered = self.admin_addresses or NoticeCode.CROWDED.matches(*problems)
+        return not is_answered and any(code.matches(*problems) for code in DIAL_ADVICE)
 
     @property
     def is_over(self) -> bool:

@@ -117,7 +117,7 @@ class InvitationService:
         now, secret = self._env.now(), self._env.random_bytes(SECRET_BYTES)
         pin = b"" if circle is None else pin_of(secret, circle)
         team = self._people.view.teams.get(circle or "")
-        has_mailbox = bool(team and team.mailbox)
+        has_mailbox = bool(team and team.mailbox_hint)
         # Further addresses of the local network give way to those for the internet.
         local_addresses = self._own_addresses()
         public_admins = await self._env.store.read(lambda db: admin_addresses(db, circle or "", public=True))

@@ -9,8 +9,8 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.mailbox.bodies import Knock, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
-from pkn_protocol.mailbox.moving import has_notice
-from pkn_protocol.mailbox.writing import KEPT_MS
+from pkn_protocol.mailbox.moving import has_move_notice
+from pkn_protocol.mailbox.writing import RETENTION_MS
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.box import MAX_LISTED, Mailbox
 from pknd.network.mailbox.places.place import PlaceFailure
@@ -61,12 +61,17 @@ def mailbox_alerts(
             f"but {saved.problem}",
             "bring that place back, or ask former members for their last pages",
         )
-    if team and team.mailbox_move and view.me in team.admins:
-        age = now - team.log[team.mailbox_move].time
-        if state.not_followed and age < KEPT_MS:
+    if team and team.last_mailbox_move and view.me in team.admins:
+        age = now - team.log[team.last_mailbox_move].time
+        if state.not_followed and age < RETENTION_MS:
             text = f"{label} has moved, and still waits for {view.listed(state.not_followed)} to follow"
             yield Alert("mailbox-moving", text, details)
-        if saved.left_at and saved.problem and age < SILENCE_ALERT_MS and not has_notice(team, box.entries):
+        if (
+            saved.left_at
+            and saved.problem
+            and age < SILENCE_ALERT_MS
+            and not has_move_notice(team, box.entries)
+        ):
             text = f"the old place of {label} has no notice of the move: {saved.problem}"
             yield Alert("mailbox-move-untold", text, "tell the members of the new place yourself")
     if saved.left_at:

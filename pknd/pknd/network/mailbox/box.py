@@ -16,15 +16,20 @@ from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.catalogue import (
     HOUR_MS,
-    REPOST_MS,
+    REPOST_DELAY_MS,
     Catalogue,
     CatalogueEntry,
     FileStatus,
     is_within,
 )
-from pkn_protocol.mailbox.moving import followers, is_confirmed, is_left, updated_devices
+from pkn_protocol.mailbox.moving import (
+    devices_since_update,
+    is_place_abandoned,
+    is_place_confirmed,
+    members_who_followed,
+)
 from pkn_protocol.mailbox.receipts import has_lost_letter
-from pkn_protocol.mailbox.writing import UNREAD_MS
+from pkn_protocol.mailbox.writing import UNREAD_RETENTION_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.teams.team import Team
@@ -119,19 +124,24 @@ class Mailbox:
         """Whether the team has moved away from this place."""
         return bool(
             self.saved.left_at
-            or (self.team and is_left(self.team, self.entries, self.saved.move, self._env.keys.device))
+            or (
+                self.team
+                and is_place_abandoned(self.team, self.entries, self.saved.move, self._env.keys.device)
+            )
         )
 
     @property
     def is_unconfirmed(self) -> bool:
         """Whether an admin has updated the mailbox, and may use another place now."""
-        return bool(self.team and not is_confirmed(self.team, self.entries, self.saved.confirmed))
+        return bool(self.team and not is_place_confirmed(self.team, self.entries, self.saved.confirmed))
 
     @property
     def is_left_without_move(self) -> bool:
         """Whether this admin has named another place without a move, so that members may still be here."""
         saved, team = self.saved, self.team
-        return bool(saved.is_replaced and team and team.mailbox_update and saved.move == team.mailbox_move)
+        return bool(
+            saved.is_replaced and team and team.mailbox_update and saved.move == team.last_mailbox_move
+        )
 
     @property
     def _is_alias(self) -> bool:
@@ -141,7 +151,7 @@ class Mailbox:
 
     @property
     def updated_devices(self) -> set[DeviceId]:
-        return updated_devices(self.team, self.entries) if self.team else set()
+        return devices_since_update(self.team, self.entries) if self.team else set()
 
     @property
     def trouble(self) -> str | None:
@@ -229,7 +239,7 @@ class Mailbox:
             stamp = await self._read_change_stamp()
             try:
                 async with self._lock:
-                    if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_MS:
+                    if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_RETENTION_MS:
                         return
                     if not (await self._try_round(stamp) or await self._keep_for_unread_work()):
                         return
@@ -256,7 +266,9 @@ class Mailbox:
         """End the trial. A sync client may still be bringing the packs of those who came earlier."""
         self.saved = await self._env.store.write(lambda db: save_mailbox(db, self.saved))
         storage, rounds = await self._open()
-        rounds.turn.wait(self._env.now(), REPOST_MS if any(entry.cover for entry in storage.entries) else 0)
+        rounds.turn.start(
+            self._env.now(), REPOST_DELAY_MS if any(entry.cover for entry in storage.entries) else 0
+        )
 
     async def retire(self) -> None:
         """Go on reading a place that the team has left, while another one is in use."""
@@ -323,8 +335,8 @@ class Mailbox:
             return state
         storage, _ = self._storage_and_rounds
         sizes = [entry.size for entry in storage.entries if not entry.missing_since]
-        if (team := self.team) and team.mailbox_move:
-            others, followed = team.people - {view.me}, followers(team, storage.entries)
+        if (team := self.team) and team.last_mailbox_move:
+            others, followed = team.people - {view.me}, members_who_followed(team, storage.entries)
             state = replace(state, followed=tuple(others & followed), not_followed=tuple(others - followed))
         return replace(
             state,
@@ -380,7 +392,7 @@ class Mailbox:
             problem, self._last_round = storage.find_problem(), self._env.now()
         except DomainError as error:
             is_transient = not isinstance(error, PlaceError) or error.kind is PlaceFailure.UNREACHABLE
-            problem, keeps_running = error, is_transient or not (self.team and self.team.mailbox == "")
+            problem, keeps_running = error, is_transient or not (self.team and self.team.mailbox_hint == "")
         except Exception as error:
             log.failure("mailbox.fault", error)
             problem, keeps_running = (
@@ -417,7 +429,9 @@ class Mailbox:
 
     async def _track_move(self) -> None:
         if not self.is_former_place:
-            await self._update_saved(replace(self.saved, move=self.team.mailbox_move if self.team else None))
+            await self._update_saved(
+                replace(self.saved, move=self.team.last_mailbox_move if self.team else None)
+            )
             if self.is_unconfirmed:
                 await self.clear_posted_marks()
             elif self.team:
@@ -449,11 +463,11 @@ class Mailbox:
             if self.saved.circle not in self._deps.people.view.circles:
                 return False
             await self._update_saved(replace(self.saved, invitation=None))
-        if self.team is None or self.team.mailbox is None:
+        if self.team is None or self.team.mailbox_hint is None:
             return True
         teams = self.teams
         await rounds.run(teams, self.saved, began=began, is_former_place=self.is_former_place)
-        if not teams[0].mailbox:
+        if not teams[0].mailbox_hint:
             return False
         has_retries = any(entry.failed and entry.status is not FileStatus.RUINED for entry in storage.entries)
         if not (rounds.next_work_at or storage.catalogue.changed or has_retries):

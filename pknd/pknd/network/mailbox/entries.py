@@ -10,8 +10,8 @@ from dataclasses import astuple
 import cbor2
 
 from pkn_protocol.mailbox.bodies import read_message, write_message
-from pkn_protocol.mailbox.catalogue import CatalogueEntry, Contents, FileStatus
-from pkn_protocol.mailbox.files import Cover, FileKind, Lock
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus, PackContents
+from pkn_protocol.mailbox.files import Cover, FileKind, LockMarks
 from pknd.storage.store.social.mailboxes import saved_entries
 
 _PLAIN_FIELDS = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
@@ -19,7 +19,7 @@ _PLAIN_FIELDS = ("size", "found", "failed", "checked", "missing_since", "void_si
 
 def encode_entry(entry: CatalogueEntry) -> bytes:
     contents = entry.contents
-    without_payload = list(contents.records - contents.filled)
+    without_payload = list(contents.records - contents.with_payload)
     return cbor2.dumps(
         [
             entry.kind.value,
@@ -31,8 +31,8 @@ def encode_entry(entry: CatalogueEntry) -> bytes:
             [
                 contents.epoch,
                 without_payload,
-                list(contents.filled),
-                contents.gone,
+                list(contents.with_payload),
+                contents.named_erasures,
                 contents.erased,
                 contents.erased_parts,
             ],
@@ -66,10 +66,10 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
         name,
         FileKind(kind),
         status=FileStatus(status),
-        lock=lock and Lock(lock[0], tuple(lock[1])),
+        lock=lock and LockMarks(lock[0], tuple(lock[1])),
         cover=cover,
         message=message and read_message(FileKind(kind), cover, [message]),
-        contents=Contents(
+        contents=PackContents(
             epoch,
             frozenset(without_payload + with_payload),
             frozenset(with_payload),

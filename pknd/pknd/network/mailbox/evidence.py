@@ -6,15 +6,15 @@ import asyncio
 import sqlite3
 
 from pkn_protocol.mailbox.receipts import (
-    agents,
-    comparisons,
+    agents_by_device,
     delivered_records,
-    last_heard,
+    last_heard_times,
+    log_comparison_times,
+    other_members_files,
+    own_posted_records,
     refusing_members,
-    stored_records,
-    witnesses,
 )
-from pkn_protocol.mailbox.shelf import Shelf
+from pkn_protocol.mailbox.snapshot import MailboxSnapshot
 from pknd.social.circles.confirmations import note_confirmed, pending_removals
 from pknd.social.circles.team_pulls import is_informed
 from pknd.social.circles.team_upkeep import compared_at, note_compared
@@ -24,15 +24,15 @@ from pknd.storage.store.social.disputes import note_refuser, refusers
 from pknd.storage.store.social.peers import heard
 
 
-def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None:
-    team, files, versions = shelf.here.team, witnesses(shelf), agents(shelf)
-    for (author, device), time in last_heard(files).items():
+def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: MailboxSnapshot) -> None:
+    team, files, versions = shelf.local_state.team, other_members_files(shelf), agents_by_device(shelf)
+    for (author, device), time in last_heard_times(files).items():
         heard(db, device, author, time, versions.get(device))
-    for (author, _), time in comparisons(shelf).items():
+    for (author, _), time in log_comparison_times(shelf).items():
         # A comparison that lies ahead was noted by a wrong clock.
         if not time <= compared_at(db, team.id) <= env.now() and is_informed(db, env, team, author):
             note_compared(db, team.id, min(time, env.now()))
-    if pending := pending_removals(db, shelf.here.me, team):
+    if pending := pending_removals(db, shelf.local_state.me, team):
         known_changes = team.log.between((), {head for file in files for head in file.cover.heads})
         note_confirmed(db, pending.keys() & {change.id for change in known_changes})
     known_refusers = refusers(db, team.id)
@@ -41,10 +41,10 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Shel
             note_refuser(db, team.id, person, refuses=refuses)
 
 
-async def record_deliveries(env: Environment, shelf: Shelf, *, is_confirmed: bool) -> None:
-    if not (undelivered := await env.store.read(lambda db: undelivered_ids(db, shelf.here.team.id))):
+async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_confirmed: bool) -> None:
+    if not (undelivered := await env.store.read(lambda db: undelivered_ids(db, shelf.local_state.team.id))):
         return
-    posted, delivered = await asyncio.to_thread(lambda: (stored_records(shelf), delivered_records(shelf)))
+    posted, delivered = await asyncio.to_thread(lambda: (own_posted_records(shelf), delivered_records(shelf)))
     if not is_confirmed:
         posted = set()
 

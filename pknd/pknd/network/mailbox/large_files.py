@@ -9,8 +9,8 @@ from functools import partial
 
 from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
 from pkn_protocol.mailbox.files import FileKind
-from pkn_protocol.mailbox.parts import PART_BLOCKS, open_part, part_names, seal_part
-from pkn_protocol.mailbox.shelf import Shelf
+from pkn_protocol.mailbox.parts import BLOCKS_PER_PART, open_part, part_names, seal_part
+from pkn_protocol.mailbox.snapshot import MailboxSnapshot
 from pkn_protocol.records.car import Section
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Payload
@@ -30,9 +30,9 @@ def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None
     return get_row(db, row[0]) if row else None
 
 
-async def post_parts(env: Environment, storage: MailboxStorage, shelf: Shelf, sealed: Cid) -> bool:
+async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSnapshot, sealed: Cid) -> bool:
     """Write the needed parts of a record's payload. Return False if the store cannot read it."""
-    circle, stored = shelf.here.team.id, await env.store.read(partial(get_inner_record, sealed=sealed))
+    circle, stored = shelf.local_state.team.id, await env.store.read(partial(get_inner_record, sealed=sealed))
     if stored is None or (payload := payload_of(stored.record)) is None:
         return False
 
@@ -43,7 +43,7 @@ async def post_parts(env: Environment, storage: MailboxStorage, shelf: Shelf, se
         chunks = decode_manifest(
             manifest, stored=stored_size(payload.size, sealed=bool(payload.key)), level=1
         )
-        cids = [payload.cid, *(chunk.cid for chunk in chunks)][number * PART_BLOCKS :][:PART_BLOCKS]
+        cids = [payload.cid, *(chunk.cid for chunk in chunks)][number * BLOCKS_PER_PART :][:BLOCKS_PER_PART]
         try:
             blocks = list(filter(None, map(read_block, cids)))
         except OriginalChanged:
@@ -70,7 +70,7 @@ async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredR
     )
     names = part_names(circle, payload) if payload else ()
     if not (
-        payload and names and all(name in listed and listed[name].is_readable(env.now()) for name in names)
+        payload and names and all(name in listed and listed[name].may_fetch(env.now()) for name in names)
     ):
         return False
     awaited, walk, complete = AwaitedContents(env), PayloadWalk(payload), list[int]()
@@ -94,6 +94,6 @@ def _open_and_verify_part(
 ) -> list[Section]:
     blocks = open_part(circle, payload, number, data)
     sections = [Section(walk.receive(block).cid, block, 0) for block in blocks if walk.wanted]
-    if walk.wanted and len(sections) < PART_BLOCKS:
+    if walk.wanted and len(sections) < BLOCKS_PER_PART:
         raise ValueError("blocks are missing")
     return sections

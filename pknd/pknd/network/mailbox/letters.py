@@ -11,16 +11,16 @@ from functools import partial
 
 from pkn_protocol.mailbox.bodies import Letter, read_letter, seal_letter
 from pkn_protocol.mailbox.catalogue import CatalogueEntry
-from pkn_protocol.mailbox.files import FILE_BYTES, Cover, SealedFile
+from pkn_protocol.mailbox.files import MAX_FILE_BYTES, Cover, SealedFile
 from pkn_protocol.mailbox.reading import (
-    LETTERS,
+    LETTER_KINDS,
     cover_secrets,
-    has_given_all,
-    letter_basis,
-    letters_to_judge,
+    is_letter_applied,
+    letter_state_hash,
+    letters_to_reread,
     order_letters,
 )
-from pkn_protocol.mailbox.shelf import Shelf
+from pkn_protocol.mailbox.snapshot import MailboxSnapshot
 from pkn_protocol.mailbox.writing import LetterPlan, plan_letters
 from pkn_protocol.records.ids import Cid, dag_cbor_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Profile, Record
@@ -76,17 +76,17 @@ class LetterReader:
                     return wait_until
             for opened in letters:
                 if opened.entry.name in self._opened_letters:
-                    self._storage.catalogue.put(replace(opened.entry, basis=letter_basis(teams)))
+                    self._storage.catalogue.put(replace(opened.entry, basis=letter_state_hash(teams)))
 
     async def _open_pending_letters(self, teams: Sequence[Team]) -> list[OpenedLetter]:
         storage, secrets, keys = self._storage, cover_secrets(teams), self._env.keys
-        pending = await storage.find_unopened(LETTERS, secrets) + letters_to_judge(
+        pending = await storage.find_unopened(LETTER_KINDS, secrets) + letters_to_reread(
             storage.entries, teams, self._env.now()
         )
 
         def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, OpenedLetter | None]:
             slot = envelope.open_slot(filter(None, (keys.device_key, keys.author_key)))
-            if (secret := slot.secret if slot else envelope.lock.cover_secret(secrets)) is None:
+            if (secret := slot.secret if slot else envelope.lock.find_cover_secret(secrets)) is None:
                 return entry, None
             cover = envelope.open_cover(secret)
             entry = replace(entry, cover=cover)
@@ -99,7 +99,7 @@ class LetterReader:
             for entry in pending
             if entry.name in self._opened_letters
         }
-        bytes_left = FILE_BYTES - sum(opened.entry.size for opened in self._opened_letters.values())
+        bytes_left = MAX_FILE_BYTES - sum(opened.entry.size for opened in self._opened_letters.values())
         for entry in sorted(pending, key=lambda entry: entry.size):
             if (
                 bytes_left > 0
@@ -113,7 +113,7 @@ class LetterReader:
     async def _process_letters(self, circle: str, team: str, letters: Sequence[OpenedLetter]) -> int:
         store, people = self._env.store, self._deps.people
         stored_team, outer_team = await store.read(lambda db: (team_of(db, circle), known_circle(db, team)))
-        if circle != team and not (stored_team and stored_team.follows == team):
+        if circle != team and not (stored_team and stored_team.followed_team_id == team):
             # Only a member brings a new section.
             letters = [
                 opened
@@ -165,7 +165,7 @@ class LetterReader:
             )
 
         changes = (change for opened in letters for change in opened.changes)
-        if circle != team and Team(stored_log().extended(changes), {}).follows != team:
+        if circle != team and Team(stored_log().extended(changes), {}).followed_team_id != team:
             return 0, False
         order = order_letters(stored_log(), letters, self._env.now())
         for group in order.groups:
@@ -181,24 +181,28 @@ class LetterReader:
     async def _store_records(self, team: Team, letters: Sequence[OpenedLetter]) -> None:
         local_state = await self._env.store.read(lambda db: read_membership(db, self._deps, team))
         member_letters = [
-            opened for opened in letters if local_state.counts(opened.cover.author, opened.cover.device)
+            opened
+            for opened in letters
+            if local_state.is_member_device(opened.cover.author, opened.cover.device)
         ]
         if blocks := list({block: None for opened in member_letters for block in opened.letter.records}):
             await self._deps.sync.ingest_from_mailbox(blocks, team.people | team.former, _is_about_a_person)
         for opened in letters:
             opened.entry = replace(
-                opened.entry, is_taken=has_given_all(local_state, opened.cover, opened.secrets)
+                opened.entry, is_taken=is_letter_applied(local_state, opened.cover, opened.secrets)
             )
 
 
 async def write_letters(
     deps: MailboxDependencies,
     storage: MailboxStorage,
-    shelf: Shelf,
-    planner: Callable[[Shelf], list[LetterPlan]] = plan_letters,
+    shelf: MailboxSnapshot,
+    planner: Callable[[MailboxSnapshot], list[LetterPlan]] = plan_letters,
 ) -> None:
     for plan in await asyncio.to_thread(planner, shelf):
-        letter, keys = await deps.env.store.read(partial(_compose_letter, team=shelf.here.team, plan=plan))
+        letter, keys = await deps.env.store.read(
+            partial(_compose_letter, team=shelf.local_state.team, plan=plan)
+        )
         seal = partial(seal_letter, plan.kind, plan.cover, letter, keys)
         storage.catalogue.put(await storage.write(plan.kind, plan.cover, seal))
 

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from pkn_protocol.mailbox.catalogue import DAY_MS
-from pkn_protocol.mailbox.files import derive
+from pkn_protocol.mailbox.files import derive_key
 from pkn_protocol.mailbox.parts import part_names
-from pkn_protocol.mailbox.shelf import Holding, MailboxLocalState
+from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
@@ -31,7 +31,7 @@ _MAX_RECORDS_PER_KIND = 64
 
 def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
     """List a team, then its sections."""
-    teams = (team for team in view.teams.values() if circle and circle in (team.id, team.follows))
+    teams = (team for team in view.teams.values() if circle and circle in (team.id, team.followed_team_id))
     return sorted(teams, key=lambda team: team.id != circle)
 
 
@@ -51,10 +51,10 @@ def read_membership(
         me,
         env.keys.device,
         now,
-        removed=removed_devices(db),
-        due=stored_due(db, team),
-        basis=derive(facts, *sorted(team.log.heads), *sorted(team.epochs)),
-        takes_part=is_in(db, me, team),
+        removed_devices=removed_devices(db),
+        due_for_removal=stored_due(db, team),
+        state_hash=derive_key(facts, *sorted(team.log.heads), *sorted(team.epochs)),
+        is_participating=is_in(db, me, team),
     )
 
 
@@ -67,11 +67,11 @@ def read_local_state(
     has_left = choices_of_circles(db).get(team.id) is False
     return replace(
         local_state,
-        held=dict(_read_stored_records(db, local_state, unreadable)),
+        stored_records=dict(_read_stored_records(db, local_state, unreadable)),
         devices={person: devices_of(db, person) for person in everybody},
-        arrivals=arrivals_of(db, team.id),
-        records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
-        refused=tuple(
+        change_arrivals=arrivals_of(db, team.id),
+        letter_records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
+        refused_removers=tuple(
             refusal.remover
             for refusal in refusals(db)
             if refusal.circle == team.id and refusal.people & team.people
@@ -88,7 +88,7 @@ def read_change_stamp(db: sqlite3.Connection, teams: Collection[Team]) -> object
     stored_teams = [team_of(db, team.id) or team for team in teams]
     sums = [value for team in stored_teams for tag in team.epochs for (value,) in db.execute(query, (tag,))]
     missing = db.execute("SELECT count(*) FROM payload WHERE NOT complete").fetchone()
-    return derive(b"sums", *sums), missing, [team.log.heads for team in stored_teams]
+    return derive_key(b"sums", *sums), missing, [team.log.heads for team in stored_teams]
 
 
 def epoch_secrets(db: sqlite3.Connection, team: Team) -> dict[bytes, bytes]:
@@ -101,7 +101,7 @@ def payload_of(record: Record) -> Payload | None:
 
 def _read_stored_records(
     db: sqlite3.Connection, local_state: MailboxLocalState, unreadable: Collection[Cid]
-) -> Iterator[tuple[Cid, Holding]]:
+) -> Iterator[tuple[Cid, LocalRecord]]:
     for tag in local_state.team.epochs:
         rows = db.execute(
             "SELECT id, length(block), author = ?2, size, complete,"
@@ -114,9 +114,12 @@ def _read_stored_records(
         for cid, length, is_own, size, complete, large_item_block in rows:
             has_payload = None if size is None else bool(complete) and cid not in unreadable
             if large_item_block and (payload := payload_of(decoded(large_item_block))):
-                yield cid, Holding(tag, length, is_own, has_payload, part_names(local_state.team.id, payload))
+                yield (
+                    cid,
+                    LocalRecord(tag, length, is_own, has_payload, part_names(local_state.team.id, payload)),
+                )
             else:
-                yield cid, Holding(tag, length + (size if has_payload else 0), is_own, has_payload)
+                yield cid, LocalRecord(tag, length + (size if has_payload else 0), is_own, has_payload)
 
 
 def _identity_record_ids(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:

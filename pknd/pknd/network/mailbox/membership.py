@@ -13,9 +13,14 @@ from pkn_protocol.invitations.links import link_key, pin_of
 from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.mailbox.bodies import FINAL_STATES, Knock, Refusal, make_knock
 from pkn_protocol.mailbox.files import Cover, FileKind
-from pkn_protocol.mailbox.receipts import is_late, leavers, open_knocks, own_knocks
-from pkn_protocol.mailbox.shelf import Shelf
-from pkn_protocol.mailbox.writing import KEPT_MS
+from pkn_protocol.mailbox.receipts import (
+    is_recently_expired,
+    leavers_to_remove,
+    own_knocks,
+    unanswered_knocks,
+)
+from pkn_protocol.mailbox.snapshot import MailboxSnapshot
+from pkn_protocol.mailbox.writing import RETENTION_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
@@ -119,26 +124,31 @@ async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mail
     return True
 
 
-def late_guests(shelf: Shelf) -> dict[AuthorId, LateGuest]:
+def late_guests(shelf: MailboxSnapshot) -> dict[AuthorId, LateGuest]:
     """Find the newcomers who wait for this admin's command, since their link has expired."""
-    team = shelf.here.team
+    team = shelf.local_state.team
     return {
-        cover.author: LateGuest(did_key(cover.author), request.name, team.links[cover.secret][0] + KEPT_MS)
-        for _, cover, request in open_knocks(shelf)
-        if is_late(team, cover.secret, shelf.here.now)
+        cover.author: LateGuest(
+            did_key(cover.author), request.name, team.links[cover.secret][0] + RETENTION_MS
+        )
+        for _, cover, request in unanswered_knocks(shelf)
+        if is_recently_expired(team, cover.secret, shelf.local_state.now)
         if cover.author not in team.people and not needs_admin(team, cover.author)
     }
 
 
 async def answer_requests(
-    deps: MailboxDependencies, storage: MailboxStorage, shelf: Shelf, decisions: Mapping[AuthorId, bool] = {}
+    deps: MailboxDependencies,
+    storage: MailboxStorage,
+    shelf: MailboxSnapshot,
+    decisions: Mapping[AuthorId, bool] = {},
 ) -> None:
     """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
-    env, local_state, is_changed, records = deps.env, shelf.here, False, list[Record]()
+    env, local_state, is_changed, records = deps.env, shelf.local_state, False, list[Record]()
 
     def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> Decision:
         guest, team = cover.author, team_of(db, local_state.team.id) or local_state.team
-        may_wait = is_late(team, cover.secret, env.now())
+        may_wait = is_recently_expired(team, cover.secret, env.now())
         if may_wait and guest in team.people:
             decision: Decision = JoinState.ADMITTED, None
         elif may_wait and guest not in decisions and not needs_admin(team, guest):
@@ -151,7 +161,7 @@ async def answer_requests(
         return decision
 
     try:
-        for name, cover, request in open_knocks(shelf):
+        for name, cover, request in unanswered_knocks(shelf):
             if cover.author in deps.people.view.blocked:
                 continue
             state, written = await env.store.write(partial(admit, cover=cover, request=request))
@@ -161,7 +171,7 @@ async def answer_requests(
                 await storage.post_message(
                     FileKind.REFUSAL, own_cover, Refusal(local_state.team.id, name, state)
                 )
-        for person in leavers(shelf):
+        for person in leavers_to_remove(shelf):
             _, written = await env.store.write(
                 partial(let_leave, env=env, audience=local_state.team.id, person=person)
             )

@@ -11,12 +11,12 @@ from functools import partial
 from typing import NamedTuple
 
 from pkn_protocol.mailbox.bodies import Pack, read_pack, write_pack
-from pkn_protocol.mailbox.catalogue import CatalogueEntry, Contents
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, PackContents
 from pkn_protocol.mailbox.files import Cover, FileKind, SealedFile, seal_file
 from pkn_protocol.mailbox.parts import part_names
-from pkn_protocol.mailbox.reading import cover_secrets, may_take, pack_basis
-from pkn_protocol.mailbox.shelf import MailboxLocalState
-from pkn_protocol.mailbox.writing import PACK_BYTES, PackPlan
+from pkn_protocol.mailbox.reading import cover_secrets, may_store_pack, pack_state_hash
+from pkn_protocol.mailbox.snapshot import MailboxLocalState
+from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, PackPlan
 from pkn_protocol.records.circles import EpochKey, open_sealed
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.fields import TooNew
@@ -87,7 +87,7 @@ class Packs:
 
     async def read(self, entries: Sequence[CatalogueEntry]) -> None:
         small, large = (
-            [entry for entry in entries if (entry.size > PACK_BYTES // 2) is is_large]
+            [entry for entry in entries if (entry.size > FULL_PACK_BYTES // 2) is is_large]
             for is_large in (False, True)
         )
         for batch in (*parts(small, _MAX_CONCURRENT_READS), *parts(large, 1)):
@@ -123,13 +123,15 @@ class Packs:
         storage, planned_ids = self._storage, set(plan.records)
         replaced = [storage.catalogue.entries[name] for name in plan.replaces]
         # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
-        with_payload = {cid for old_entry in replaced for cid in old_entry.contents.filled}
-        with_payload.update(cid for cid in planned_ids if not replaced and local_state.held[cid].is_here)
+        with_payload = {cid for old_entry in replaced for cid in old_entry.contents.with_payload}
+        with_payload.update(
+            cid for cid in planned_ids if not replaced and local_state.stored_records[cid].has_payload
+        )
         # A replaced pack could name a record of another epoch.
         stored_ids = [
             cid
             for cid in plan.records
-            if cid in local_state.held and local_state.held[cid].epoch == plan.epoch
+            if cid in local_state.stored_records and local_state.stored_records[cid].epoch == plan.epoch
         ]
         records = await self._store.read(
             lambda db: self._load_records(db, stored_ids, with_payload, unreadable)
@@ -137,7 +139,7 @@ class Packs:
         for entry in replaced:
             without_payload = {cid for cid, (_, content) in records.items() if not content}
             if missing := (entry.contents.records & planned_ids).difference(records) | (
-                entry.contents.filled & without_payload
+                entry.contents.with_payload & without_payload
             ):
                 if not (opened := await storage.open(entry, self._open_pack)):
                     return
@@ -150,32 +152,34 @@ class Packs:
             return
         cover, body = (
             local_state.make_cover(plan.replaces),
-            write_pack(Pack(list(records.values()), plan.gone)),
+            write_pack(Pack(list(records.values()), plan.erasures)),
         )
         seal = partial(seal_file, FileKind.PACK, cover, body, secrets=(secrets[plan.epoch], secrets[tag]))
         entry = await storage.write(FileKind.PACK, cover, seal)
-        storage.catalogue.put(replace(entry, contents=_build_contents(plan.epoch, records, plan.gone)))
+        storage.catalogue.put(replace(entry, contents=_build_contents(plan.epoch, records, plan.erasures)))
 
     def _open_pack(
         self, envelope: SealedFile, entry: CatalogueEntry
     ) -> tuple[CatalogueEntry, _OpenedPack | None]:
-        if (secret := envelope.lock.cover_secret(self._states_by_cover_secret)) is None:
+        if (secret := envelope.lock.find_cover_secret(self._states_by_cover_secret)) is None:
             return replace(entry, cover=None), None
         local_state, cover = self._states_by_cover_secret[secret], envelope.open_cover(secret)
         entry = replace(entry, cover=cover)
-        if (secrets := envelope.lock.body_secrets(self._epoch_secrets[local_state.team.id].values())) is None:
+        if (
+            secrets := envelope.lock.find_body_secrets(self._epoch_secrets[local_state.team.id].values())
+        ) is None:
             return entry, None
         pack = read_pack(envelope.open_body(cover, secrets))
         records = {dag_cbor_cid(pair[0]): pair for pair in pack.records}
-        return entry, _OpenedPack(local_state, cover, EpochKey(secrets[0]), records, pack.gone)
+        return entry, _OpenedPack(local_state, cover, EpochKey(secrets[0]), records, pack.erasures)
 
     async def _read_pack(self, entry: CatalogueEntry) -> None:
         if not (opened := await self._storage.open(entry, self._open_pack)):
             return
         entry, pack = opened
-        if may_take(pack.local_state, pack.cover):
+        if may_store_pack(pack.local_state, pack.cover):
             await self._store_pack(pack, pack.local_state.team.people | pack.local_state.team.former)
-        elif pack.local_state.is_member and pack.local_state.takes_part:
+        elif pack.local_state.is_member and pack.local_state.is_participating:
             await self._store_payloads(pack)
         records, incomplete, absent = await self._store.read(partial(_classify_records, pack=pack))
         contents = _build_contents(pack.key.tag, records, pack.erasures)
@@ -192,7 +196,7 @@ class Packs:
                 for name in part_names(pack.local_state.team.id, erased_payload)
             )
             contents = replace(contents, erased=erased, erased_parts=names)
-        basis = pack_basis(pack.local_state, pack.cover, incomplete)
+        basis = pack_state_hash(pack.local_state, pack.cover, incomplete)
         self._storage.catalogue.put(replace(entry, contents=contents, basis=basis))
 
     async def _store_pack(self, pack: _OpenedPack, authors: Collection[AuthorId]) -> None:
@@ -239,8 +243,8 @@ class Packs:
 
 def _build_contents(
     epoch: bytes, records: Mapping[Cid, tuple[bytes, bytes]], erasures: Mapping[Cid, Cid]
-) -> Contents:
-    return Contents(
+) -> PackContents:
+    return PackContents(
         epoch, frozenset(records), frozenset(cid for cid, pair in records.items() if pair[1]), erasures
     )
 

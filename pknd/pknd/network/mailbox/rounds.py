@@ -8,27 +8,27 @@ from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.mailbox.files import FileKind
-from pkn_protocol.mailbox.moving import is_confirmed
+from pkn_protocol.mailbox.moving import is_place_confirmed
 from pkn_protocol.mailbox.reading import (
     cover_secrets,
-    dropped_packs,
     locked_packs,
     packs_to_retry,
     parts_to_fetch,
+    removed_device_packs,
     unread_packs,
 )
-from pkn_protocol.mailbox.receipts import last_heard, plan_receipt, witnesses
-from pkn_protocol.mailbox.shelf import MailboxLocalState, Shelf
+from pkn_protocol.mailbox.receipts import last_heard_times, other_members_files, plan_receipt
+from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot
 from pkn_protocol.mailbox.writing import (
-    KEPT_MS,
-    Posting,
-    Turn,
-    mark_void,
+    RETENTION_MS,
+    PostingPlan,
+    TurnTimer,
     plan_deletions,
     plan_letters,
     plan_move_notices,
     plan_posting,
     plan_update_notice,
+    update_void_times,
 )
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS
@@ -61,7 +61,7 @@ class RoundRunner:
         self._status = status
         self._deps, self._env, self._storage = deps, deps.env, storage
         self._unreadable_payloads: set[Cid] = set()
-        self.turn = Turn()
+        self.turn = TurnTimer()
         self.next_work_at: int | None = None
         """The time at which work is due that the last round has left."""
         self._upload_limit = UploadLimit()
@@ -73,7 +73,7 @@ class RoundRunner:
         self, teams: Sequence[Team], saved: SavedMailbox, *, began: int, is_former_place: bool
     ) -> None:
         """Read all before anything is written: a full storage must still deliver."""
-        storage, has_turn = self._storage, self.turn.has_come(began)
+        storage, has_turn = self._storage, self.turn.is_due(began)
         self._upload_limit.expire(began)
         await storage.read_messages(cover_secrets(teams))
         await (await self._load_packs(teams)).read_new()
@@ -82,9 +82,11 @@ class RoundRunner:
         local_states = [await self._read_team(team, packs, is_former_place=is_former_place) for team in teams]
         shelves = list(map(self._make_shelf, local_states))
         self._status.halted_by = set[AuthorId]().union(
-            *(shelf.halted_by for shelf in shelves if shelf.here.is_member)
+            *(shelf.halted_by for shelf in shelves if shelf.local_state.is_member)
         )
-        self._status.last_receipt = max(last_heard(witnesses(shelves[0])).values(), default=None)
+        self._status.last_receipt = max(
+            last_heard_times(other_members_files(shelves[0])).values(), default=None
+        )
         await self._deps.changes.write_due_changes()
         if people_version != self._env.store.changes.count(Topic.PEOPLE):
             local_states = [await self._read_local_state(team) for team in teams]
@@ -93,15 +95,17 @@ class RoundRunner:
         self._status.is_read_since_move |= is_former_place and not storage.find_problem()
         if local_states[0].team.mailbox_changes != teams[0].mailbox_changes:
             self.next_work_at = self._env.now()  # The place must be judged again.
-        elif is_former_place or not teams[0].mailbox:
-            notice_planner = plan_update_notice if saved.move == teams[0].mailbox_move else plan_move_notices
+        elif is_former_place or not teams[0].mailbox_hint:
+            notice_planner = (
+                plan_update_notice if saved.move == teams[0].last_mailbox_move else plan_move_notices
+            )
             await write_letters(
                 self._deps,
                 storage,
                 self._make_shelf(local_states[0]),
                 notice_planner if is_former_place else plan_letters,
             )
-            await self._transfer_large_files(local_states, [Posting()] * len(local_states))
+            await self._transfer_large_files(local_states, [PostingPlan()] * len(local_states))
         else:
             await self._post_all(local_states, packs, saved, began=began, has_turn=has_turn)
 
@@ -125,21 +129,21 @@ class RoundRunner:
             person: late_guest for person, late_guest in self._status.guests.items() if person != guest
         }
 
-    def _record_leftovers(self, shelves: Sequence[Shelf]) -> None:
+    def _record_leftovers(self, shelves: Sequence[MailboxSnapshot]) -> None:
         status, me = self._status, self._env.keys.author
-        managed = [shelf for shelf in shelves if me in shelf.here.team.admins]
+        managed = [shelf for shelf in shelves if me in shelf.local_state.team.admins]
         status.guests = late_guests(shelves[0])
         status.locked_by = {pack.cover.author for shelf in managed for pack in locked_packs(shelf)}
         status.erased_with = {
             pack.cover.author
             for shelf in managed
             for pack in unread_packs(shelf)
-            if any(cid not in shelf.here.held for cid in pack.entry.contents.erased)
+            if any(cid not in shelf.local_state.stored_records for cid in pack.entry.contents.erased)
         }
         dropped = sorted(
             (pack.entry.void_since, pack.cover.author)
             for shelf in shelves
-            for pack in dropped_packs(shelf)
+            for pack in removed_device_packs(shelf)
             if shelf in managed or pack.cover.author == me
         )
         status.dropped = {person: since for since, person in dropped}
@@ -150,13 +154,13 @@ class RoundRunner:
         now = self._env.now()
         candidates = self._status.vanished | {cid: (author, now) for cid, author in undecided.items()}
         listed = (entry.contents for entry in self._storage.entries if candidates and not entry.missing_since)
-        listed_ids = {cid for contents in listed for cid in (*contents.records, *contents.gone)}
+        listed_ids = {cid for contents in listed for cid in (*contents.records, *contents.named_erasures)}
         self._status.vanished = {
             cid: (author, since)
             for cid, (author, since) in candidates.items()
-            if now - since < KEPT_MS
+            if now - since < RETENTION_MS
             and cid not in listed_ids
-            and not any(cid in local_state.held for local_state in local_states)
+            and not any(cid in local_state.stored_records for local_state in local_states)
         }
 
     async def _record_unread_work(
@@ -173,7 +177,7 @@ class RoundRunner:
                 else ()
             ):
                 unread = cached.get(name)
-                if unread is None and entry.is_readable(local_state.now):
+                if unread is None and entry.may_fetch(local_state.now):
                     unread = await packs.list_unread(entry)
                 if unread is None:
                     unread = {
@@ -185,7 +189,9 @@ class RoundRunner:
                     self._unread_by_pack[name] = unread
                 settled = self._accepted_ids.union(entry.contents.erased)
                 waiting |= {
-                    cid: unread[cid] for cid in unread.keys() - settled if cid not in local_state.held
+                    cid: unread[cid]
+                    for cid in unread.keys() - settled
+                    if cid not in local_state.stored_records
                 }
             ordered_ids = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
             rows += ([local_state.team.id, cid, *waiting[cid]] for cid in ordered_ids[:_MAX_UNREAD_RECORDS])
@@ -209,15 +215,18 @@ class RoundRunner:
             postings = [
                 await self._write_team(local_state, packs, has_turn=has_turn) for local_state in local_states
             ]
-            waits, member_count = any(posting.waits for posting in postings), len(local_states[0].team.people)
+            waits, member_count = (
+                any(posting.has_deferred_work for posting in postings),
+                len(local_states[0].team.people),
+            )
             if await self._transfer_large_files(local_states, postings):
-                self.next_work_at = self.turn.follow(
-                    began, waits=waits, members=member_count, random=self._env.random()
+                self.next_work_at = self.turn.schedule(
+                    began, has_deferred_work=waits, members=member_count, random=self._env.random()
                 )
             else:
                 self.next_work_at = self._env.now()
         finally:
-            confirmed = is_confirmed(local_states[0].team, self._storage.entries, saved.confirmed)
+            confirmed = is_place_confirmed(local_states[0].team, self._storage.entries, saved.confirmed)
             for local_state in local_states:
                 await record_deliveries(self._env, self._make_shelf(local_state), is_confirmed=confirmed)
             self._status.held_back = await self._env.store.read(
@@ -232,14 +241,14 @@ class RoundRunner:
         if retry_packs := await asyncio.to_thread(packs_to_retry, self._make_shelf(local_state)):
             await packs.read(retry_packs)
             local_state = await self._read_local_state(team)
-        for entry in mark_void(self._make_shelf(local_state)):
+        for entry in update_void_times(self._make_shelf(local_state)):
             self._storage.catalogue.put(entry)
         shelf = self._make_shelf(local_state)
         if not is_former_place:
             await self._env.store.write(lambda db: record_member_activity(db, self._env, shelf))
             covers = [
                 file.cover
-                for file in shelf.current(FileKind.RECEIPT)
+                for file in shelf.current_files(FileKind.RECEIPT)
                 if file.is_sound and file.cover.author != local_state.me
             ]
             if newest := max(covers, key=lambda cover: cover.time, default=None):
@@ -247,19 +256,23 @@ class RoundRunner:
         await answer_requests(self._deps, self._storage, shelf)
         return local_state
 
-    async def _write_team(self, local_state: MailboxLocalState, packs: Packs, *, has_turn: bool) -> Posting:
+    async def _write_team(
+        self, local_state: MailboxLocalState, packs: Packs, *, has_turn: bool
+    ) -> PostingPlan:
         storage = self._storage
         await storage.delete(await asyncio.to_thread(plan_deletions, self._make_shelf(local_state)))
         await write_letters(self._deps, storage, self._make_shelf(local_state))
         while (posting := await self._write_packs(local_state, packs, has_turn=has_turn)) is None:
-            local_state = replace(local_state, held=(await self._read_local_state(local_state.team)).held)
+            local_state = replace(
+                local_state, stored_records=(await self._read_local_state(local_state.team)).stored_records
+            )
         if receipt := await asyncio.to_thread(plan_receipt, self._make_shelf(local_state), AGENT):
             await storage.post_message(FileKind.RECEIPT, *receipt)
         return posting
 
     async def _write_packs(
         self, local_state: MailboxLocalState, packs: Packs, *, has_turn: bool
-    ) -> Posting | None:
+    ) -> PostingPlan | None:
         """Return None if the storage has refused a size, and smaller packs must be planned."""
         posting = await asyncio.to_thread(
             plan_posting,
@@ -286,7 +299,7 @@ class RoundRunner:
             self._upload_limit.refused_ids.add(sealed)
 
     async def _transfer_large_files(
-        self, local_states: Sequence[MailboxLocalState], postings: Sequence[Posting]
+        self, local_states: Sequence[MailboxLocalState], postings: Sequence[PostingPlan]
     ) -> bool:
         """Fetch and post large payloads. Return whether the time was enough for all."""
         env, deadline = self._env, self._env.monotonic() + _LARGE_FILE_BUDGET_SECONDS
@@ -314,5 +327,5 @@ class RoundRunner:
             )
         )
 
-    def _make_shelf(self, local_state: MailboxLocalState) -> Shelf:
-        return Shelf(local_state, self._storage.catalogue.entries)
+    def _make_shelf(self, local_state: MailboxLocalState) -> MailboxSnapshot:
+        return MailboxSnapshot(local_state, self._storage.catalogue.entries)

@@ -17,7 +17,7 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.mailbox.files import FileKind as FileKind
-from pkn_protocol.mailbox.moving import followers, has_notice, is_left
+from pkn_protocol.mailbox.moving import has_move_notice, is_place_abandoned, members_who_followed
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams import changes as acts
 from pkn_protocol.teams.sections import followed_team
@@ -164,7 +164,7 @@ class MailboxService:
         ) as box:
             circle, current_hint = (
                 self._people.view.circles.get(box.saved.circle or ""),
-                box.team and box.team.mailbox,
+                box.team and box.team.mailbox_hint,
             )
             _check_not_section(circle)
             if circle is None and not box.waits_until:
@@ -194,7 +194,7 @@ class MailboxService:
                     circle, hint or _default_hint(box.saved.address), moves=moves
                 )
             if team := box.team:
-                box.saved = replace(box.saved, move=team.mailbox_move, confirmed=team.mailbox_update)
+                box.saved = replace(box.saved, move=team.last_mailbox_move, confirmed=team.mailbox_update)
         if self._left_behind_address(box):
             await box.flush()  # Its new letter tells whether the old path leads to the same place.
         await asyncio.gather(*(place.flush() for place in self.places_of(box)))
@@ -229,13 +229,13 @@ class MailboxService:
         if old and is_in_use and old.saved.address == address:
             return is_new_hint and self._left_behind_address(box) is not None
         is_ours = _has_team_files(box)
-        is_doubtful = is_left(team, box.entries, None)
+        is_doubtful = is_place_abandoned(team, box.entries, None)
         if is_new_hint:
             return is_in_use or is_doubtful or not is_ours
-        if has_notice(team, box.entries) and not followers(team, box.entries):
+        if has_move_notice(team, box.entries) and not members_who_followed(team, box.entries):
             raise conflict(
                 f'the mailbox of {team.name} has moved away from "{address}"',
-                f"name its new place: {team.mailbox}",
+                f"name its new place: {team.mailbox_hint}",
             )
         if (is_doubtful or (old and not is_ours)) and not yes:
             raise question(
@@ -397,8 +397,8 @@ def _check_not_section(circle: AnyCircle | None) -> None:
 
 def _checked_hint(hint: str) -> str:
     hint = " ".join(hint.split())
-    if not hint.isprintable() or not 0 < len(hint.encode()) <= acts.HINT_BYTES:
-        message = f"a hint is one line of at most {acts.HINT_BYTES} bytes"
+    if not hint.isprintable() or not 0 < len(hint.encode()) <= acts.MAX_HINT_BYTES:
+        message = f"a hint is one line of at most {acts.MAX_HINT_BYTES} bytes"
         raise DomainError(ErrorCode.BAD_VALUE, message, "say briefly where the members find the place")
     return hint
 
@@ -406,4 +406,4 @@ def _checked_hint(hint: str) -> str:
 def _default_hint(address: str) -> str:
     """Describe a place for the members. A folder has another path on each of their machines."""
     hint = address if is_server(address) else f'the shared folder "{Path(address).name or address}"'
-    return hint.encode(errors="replace")[: acts.HINT_BYTES].decode(errors="ignore")
+    return hint.encode(errors="replace")[: acts.MAX_HINT_BYTES].decode(errors="ignore")

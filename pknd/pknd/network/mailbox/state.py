@@ -73,4 +73,6 @@ class MailboxDependencies:
 def state_from_log(view: PeopleView, circle: AnyCircle) -> MailboxState:
     """Describe a mailbox by the team's log alone. A section has that of its team."""
     team = view.circles.get(followed_team(circle) or circle.id, circle)
-    return MailboxState(team.id, circle_label(view, team), team.mailbox if isinstance(team, Team) else None)
+    return MailboxState(
+        team.id, circle_label(view, team), team.mailbox_hint if isinstance(team, Team) else None
+    )

@@ -12,19 +12,19 @@ from typing import TypeVar
 from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.mailbox.bodies import Message, read_message, write_message
+from pkn_protocol.mailbox.bodies import MessageBody, read_message, write_message
 from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, CatalogueEntry, FileStatus, is_within
 from pkn_protocol.mailbox.files import (
-    FILE_BYTES,
+    MAX_FILE_BYTES,
     BadFile,
     Cover,
     FileKind,
     FileSigner,
     SealedFile,
-    name_of,
+    make_file_name,
     seal_file,
 )
-from pkn_protocol.mailbox.reading import files_to_check, unopened
+from pkn_protocol.mailbox.reading import files_to_check, files_to_open
 from pkn_protocol.records.ids import KEY_BYTES
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -71,7 +71,7 @@ class MailboxStorage:
             0,
             {name: error for name, error in self.failures.items() if name in sizes},
         )
-        return self.catalogue.note_listing(sizes, self._env.now())
+        return self.catalogue.apply_listing(sizes, self._env.now())
 
     def unreadable_files(self) -> list[CatalogueEntry]:
         """List the files that are wanted in vain. One failure may only mean that a member deleted one."""
@@ -148,7 +148,7 @@ class MailboxStorage:
         """Fetch a file, and let `read` open it in a thread. The caller notes an entry that it gets back."""
 
         def work(data: bytes) -> tuple[CatalogueEntry, T | None]:
-            if name_of(entry.kind, data) != entry.name:
+            if make_file_name(entry.kind, data) != entry.name:
                 log.event("mailbox.damaged_file", LogLevel.WARNING, file=entry.name)
                 return entry.as_damaged(self._env.now()), None
             envelope = SealedFile(entry.kind, data)
@@ -177,7 +177,7 @@ class MailboxStorage:
         now = self._env.now()
         for entry in files_to_check(self.entries, self._env.keys.device, now):
             if (data := await self.fetch(entry)) is not None:
-                is_intact = await asyncio.to_thread(name_of, entry.kind, data) == entry.name
+                is_intact = await asyncio.to_thread(make_file_name, entry.kind, data) == entry.name
                 self.catalogue.put(
                     replace(entry, failed=0, checked=now) if is_intact else entry.as_damaged(now)
                 )
@@ -186,7 +186,7 @@ class MailboxStorage:
         """Read the new receipts, knocks and refusals into the catalogue."""
 
         def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, None]:
-            if (secret := envelope.lock.cover_secret(cover_secrets)) is None:
+            if (secret := envelope.lock.find_cover_secret(cover_secrets)) is None:
                 return entry, None
             cover = envelope.open_cover(secret)
             message = read_message(entry.kind, cover, envelope.open_body(cover))
@@ -200,7 +200,9 @@ class MailboxStorage:
     async def find_unopened(
         self, kinds: Collection[FileKind], cover_secrets: Collection[bytes], keys: Collection[bytes] = ()
     ) -> list[CatalogueEntry]:
-        return await asyncio.to_thread(unopened, self.entries, kinds, cover_secrets, keys, self._env.now())
+        return await asyncio.to_thread(
+            files_to_open, self.entries, kinds, cover_secrets, keys, self._env.now()
+        )
 
     async def write(
         self, kind: FileKind, cover: Cover, seal: Callable[[FileSigner, bytes], bytes]
@@ -209,10 +211,10 @@ class MailboxStorage:
 
         def work() -> tuple[str, bytes]:
             data = seal(self.signer, self._env.random_bytes(KEY_BYTES))
-            return name_of(kind, data), data
+            return make_file_name(kind, data), data
 
         name, data = await asyncio.to_thread(work)
-        if len(data) > FILE_BYTES:
+        if len(data) > MAX_FILE_BYTES:
             raise DomainError(
                 ErrorCode.TOO_MANY, f"a {kind} of this team is too large", "use an always-on member"
             )
@@ -221,7 +223,7 @@ class MailboxStorage:
             name, kind, len(data), self._env.now(), FileStatus.OPEN, is_taken=True, cover=cover
         )
 
-    async def post_message(self, kind: FileKind, cover: Cover, message: Message) -> None:
+    async def post_message(self, kind: FileKind, cover: Cover, message: MessageBody) -> None:
         body = [write_message(message)]
         entry = await self.write(kind, cover, lambda signer, seed: seal_file(kind, cover, body, signer, seed))
         self.catalogue.put(replace(entry, message=message))

@@ -6,9 +6,9 @@ import sqlite3
 from collections.abc import Iterator
 
 from pkn_protocol.mailbox.catalogue import HOUR_MS, is_within
-from pkn_protocol.mailbox.parts import LARGEST_BYTES
-from pkn_protocol.mailbox.shelf import MailboxLocalState
-from pkn_protocol.mailbox.writing import PACK_BYTES, PackPlan
+from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
+from pkn_protocol.mailbox.snapshot import MailboxLocalState
+from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.deliveries import undelivered_ids
 
@@ -16,7 +16,7 @@ _LIMIT_LIFETIME_MS = 6 * HOUR_MS
 _MIN_UPLOAD_BYTES = 32 * 1024
 """A storage that refuses so little is full."""
 _REFUSED_REASON = "is larger than the mailbox's server allows for an upload"
-_TOO_LARGE_REASON = f"is larger than the {LARGEST_BYTES >> 20} MiB that a mailbox carries"
+_TOO_LARGE_REASON = f"is larger than the {MAX_PAYLOAD_BYTES >> 20} MiB that a mailbox carries"
 
 
 class UploadLimit:
@@ -35,10 +35,13 @@ class UploadLimit:
         """Learn from a refused pack. Return whether the next plan is smaller."""
         if len(plan.records) == 1 and not plan.replaces:
             [cid] = plan.records
-            if not local_state.held[cid].is_here or local_state.held[cid].size < _MIN_UPLOAD_BYTES:
+            if (
+                not local_state.stored_records[cid].has_payload
+                or local_state.stored_records[cid].size < _MIN_UPLOAD_BYTES
+            ):
                 return False
             self.refused_ids.add(cid)
-        elif (half := (self.pack_bytes or PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
+        elif (half := (self.pack_bytes or FULL_PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
             return False
         else:
             self.pack_bytes = half
@@ -48,6 +51,6 @@ class UploadLimit:
         self, db: sqlite3.Connection, local_state: MailboxLocalState
     ) -> Iterator[tuple[Cid, str]]:
         """Yield the user's undelivered records that are too large, each with the reason."""
-        for cid in sorted(undelivered_ids(db, local_state.team.id) & local_state.held.keys()):
-            if cid in self.refused_ids or local_state.held[cid].parts == ():
+        for cid in sorted(undelivered_ids(db, local_state.team.id) & local_state.stored_records.keys()):
+            if cid in self.refused_ids or local_state.stored_records[cid].parts == ():
                 yield cid, _REFUSED_REASON if cid in self.refused_ids else _TOO_LARGE_REASON

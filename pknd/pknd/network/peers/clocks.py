@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.status import CLOCK, Alert
 from pkn_protocol.reconciliation.sums import HOUR_MS, MAX_AHEAD_MS, REFUSED_AHEAD_MS, comparison_instant
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -107,7 +107,7 @@ class ClockMonitor:
             )
             text = (
                 f"this computer's clock is {_describe_offset(own_offset)} "
-                f"{short_list(names, _MAX_NAMED_DEVICES)}"
+                f"{summarise_names(names, _MAX_NAMED_DEVICES)}"
             )
             return [Alert(CLOCK, text, "set the date and time of this computer")]
         step = (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from pkn_protocol.channel.errors import ChannelError, CloseCode, OtherDevice
+from pkn_protocol.channel.errors import ChannelError, CloseCode, WrongDevice
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
@@ -64,7 +64,7 @@ class DialFailure:
 
 def explain_failure(error: Exception) -> DialFailure:
     """Word the error of a dial, the same for the peer list, `connect` and `join`."""
-    if isinstance(error, OtherDevice):
+    if isinstance(error, WrongDevice):
         return DialFailure(DialOutcome.WRONG_DEVICE, error.reason, answering_device=DeviceId(error.device))
     if isinstance(error, ChannelError):
         is_busy = error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW)

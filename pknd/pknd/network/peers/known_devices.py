@@ -101,7 +101,7 @@ class NeighbourCandidates:
             near=author in view.neighbours or author in self._uninformed_members(),
             holds=stored_authors,
             sections=view.shared_sections.get(author, frozenset()),
-            picked=author in view.picked,
+            is_newly_added=author in view.picked,
         )
 
     async def update_stored_authors(self) -> None:

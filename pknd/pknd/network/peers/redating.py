@@ -167,5 +167,5 @@ def _is_clock_confirmed(db: sqlite3.Connection, witnesses: Mapping[DeviceId, Aut
 def _describe_item(db: sqlite3.Connection, item: Cid | None) -> str:
     if item is None:
         return "folders"
-    title = state_of(db, item).wording.title
+    title = state_of(db, item).text_merge.title
     return f"“{title[:80]}”" if title else "a deletion"

@@ -9,7 +9,7 @@ import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.people import (
@@ -135,7 +135,7 @@ class PeerDirectory:
             f"{peer.name or 'a computer'} at {peer.address_book[0].address}"
             for peer in blocked_peers or unreached
         ]
-        text = f"seen on this network, but not reached: {short_list(names, _MAX_NAMED_PEERS)}"
+        text = f"seen on this network, but not reached: {summarise_names(names, _MAX_NAMED_PEERS)}"
         remedy = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
         return [
             Alert("blocked-neighbour", text, remedy)

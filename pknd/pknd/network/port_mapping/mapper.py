@@ -168,7 +168,7 @@ class PortMapper:
                 lease = await client.open(preferred_port)
             except (NoAnswer, MappingRefused) as error:
                 log.event("network.port_not_opened", LogLevel.DEBUG, method=client.name, error=repr(error))
-                if isinstance(error, MappingRefused) and not NoticeCode.SECOND_ROUTER.marks(problem):
+                if isinstance(error, MappingRefused) and not NoticeCode.SECOND_ROUTER.matches(problem):
                     problem = (
                         PROBLEM_SECOND_ROUTER if isinstance(error, NoExternalAddress) else PROBLEM_REFUSED
                     )

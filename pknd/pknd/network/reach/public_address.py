@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.reach.addresses import may_keep
+from pkn_protocol.reach.addresses import may_dial_public_address
 from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
@@ -19,7 +19,11 @@ from pknd.storage.store.social.peers import save_public_address
 
 
 def public_address_of(connection: Connection, report: m.Present) -> m.Endpoint | None:
-    return report.public if report.public and may_keep(*report.public, named_at=connection.address) else None
+    return (
+        report.public
+        if report.public and may_dial_public_address(*report.public, peer_host=connection.address)
+        else None
+    )
 
 
 @value_class

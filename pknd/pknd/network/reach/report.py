@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.reach.addresses import is_public
@@ -45,7 +45,7 @@ class ReachReporter:
         return replace(
             self._assess_reachability(names),
             introducers=names,
-            port_waits=NoticeCode.PORT_NOT_ASKED.marks(self.mapper.problem),
+            port_waits=NoticeCode.PORT_NOT_ASKED.matches(self.mapper.problem),
             helper=config.helper,
             pipes=len(pipes),
             relayed_bytes=pipes.bytes_today(),
@@ -73,16 +73,16 @@ class ReachReporter:
             return Reachability("open", f"reachable at {address}{opened_by}{caveat}", address=address)
         port_advice = f"forward TCP port {self.network.port} on your router to this machine"
         problem = self.mapper.problem
-        if NoticeCode.SECOND_ROUTER.marks(problem):
+        if NoticeCode.SECOND_ROUTER.matches(problem):
             port_advice = "ask your provider for a public address or IPv6"
         if introducers:
-            names = short_list(introducers, _MAX_NAMED_INTRODUCERS)
+            names = summarise_names(introducers, _MAX_NAMED_INTRODUCERS)
             is_slow = friends.allows_direct and any(
                 connection.is_relayed for connection in self.network.connections.values()
             )
             advice = f"for direct connections, {port_advice}" if is_slow else ""
             return Reachability("introduced", f"reachable through {names}", advice)
-        if NoticeCode.PORT_NOT_ASKED.marks(problem):
+        if NoticeCode.PORT_NOT_ASKED.matches(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
         if self.discovery.is_denied() or not (addresses.interfaces or addresses.public_ipv6):
             return Reachability("closed", "no known way to this machine")

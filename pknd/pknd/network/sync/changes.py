@@ -17,7 +17,7 @@ from pkn_protocol.records.fields import BadField, RecordError
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.teams.changes import verified_changes
-from pkn_protocol.teams.disputes import void_host
+from pkn_protocol.teams.disputes import find_removed_inviter
 from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.teams.team import Team
 from pknd.base import log
@@ -240,7 +240,11 @@ class ChangeExchange:
         me, heads = self._env.keys.author, team.log.heads_for(person)
         if not (
             heads
-            and (me in team.people or team.id in self._disputed_teams or void_host(team.log, person) == me)
+            and (
+                me in team.people
+                or team.id in self._disputed_teams
+                or find_removed_inviter(team.log, person) == me
+            )
         ):
             return None
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
@@ -259,7 +263,12 @@ class ChangeExchange:
             with suppress(DiskFull):
                 await store.write(partial(note_refuser, circle=circle, person=person, refuses=reply.refused))
         me = self._env.keys.author
-        if team and (team.mailbox or team.follows) and person in team.people - {me} and not reply.refused:
+        if (
+            team
+            and (team.mailbox_hint or team.followed_team_id)
+            and person in team.people - {me}
+            and not reply.refused
+        ):
             with suppress(DiskFull):
                 if pending := await store.read(lambda db: pending_removals(db, me, team)):
                     await store.write(lambda db: note_confirmed(db, pending))

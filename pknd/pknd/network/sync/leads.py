@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.trust.leads import LIST_MS, LeadList
+from pkn_protocol.trust.leads import LIST_LIFETIME_MS, LeadList
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
@@ -86,9 +86,12 @@ class LeadKeeper:
             ended_lists = [
                 lead_list
                 for lead_list in stored.values()
-                if lead_list.partner not in view.partners.people or now - lead_list.heard >= LIST_MS
+                if lead_list.partner not in view.partners.people
+                or now - lead_list.last_connected >= LIST_LIFETIME_MS
             ]
-            has_own_list_changed = named_friends(db, view, self._people.give_leads) != view.partners.named
+            has_own_list_changed = (
+                named_friends(db, view, self._people.give_leads) != view.partners.own_friends
+            )
             return new_lists, ended_lists, has_own_list_changed or any(hiding_due(db, view.leads, ()))
 
         new_lists, ended_lists, is_outdated = await store.read(find_changes)
@@ -126,7 +129,10 @@ class LeadKeeper:
 def _needs_saving(received: LeadList, stored: LeadList | None) -> bool:
     if stored is None:
         return bool(received.authors)
-    return received.authors != stored.authors or abs(received.heard - stored.heard) >= _REWRITE_INTERVAL_MS
+    return (
+        received.authors != stored.authors
+        or abs(received.last_connected - stored.last_connected) >= _REWRITE_INTERVAL_MS
+    )
 
 
 def _replace_lists(

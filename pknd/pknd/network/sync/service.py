@@ -252,10 +252,10 @@ class Sync:
     def knows_other_authors(self, connection: Connection) -> bool:
         """Tell whether a peer has leads, wants authors whom this machine does not, or has not said yet."""
         view = self._people.view
-        if not view.neighbours.issuperset(view.partners.lists.get(connection.peer.author, ())):
+        if not view.neighbours.issuperset(view.partners.lead_lists.get(connection.peer.author, ())):
             return True
         peer = self.peers().get(connection.peer.device)
-        return peer is None or self._node.wants_others(peer.connection_id)
+        return peer is None or self._node.peer_may_want_others(peer.connection_id)
 
     def may_see(self, connection: Connection, scope: bytes) -> bool:
         """Whether a peer may have records and blocks of a scope."""
@@ -334,7 +334,7 @@ class Sync:
         before, partners = self._partners, self._people.view.partners
         if partners != before:
             await self._refresh()
-        if partners.lists != before.lists:
+        if partners.lead_lists != before.lead_lists:
             await self.enforce_lead_quota()
 
     async def enforce_lead_quota(self) -> None:
@@ -677,7 +677,7 @@ class Sync:
                 if due_removals := view.due.get(circle.id):
                     members, former = members - due_removals, former | due_removals
                 owner = circle.owner if circle.owner in view.members(circle.id) else view.me
-                ended = circle.has_ended(tag)
+                ended = circle.has_epoch_ended(tag)
                 described[tag] = Circle(epoch.key, owner, members, open=True, former=former, ended=ended)
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)
@@ -689,7 +689,7 @@ class Sync:
                 is_named = epoch.circle != PRIVATE
                 bare = is_named and (epoch.circle in view.circles or tag not in circle_tags)
                 described[tag] = Circle(
-                    epoch.key, view.me, frozenset(), open=is_named, ended=is_named, bare=bare
+                    epoch.key, view.me, frozenset(), open=is_named, ended=is_named, has_bare_key=bare
                 )
         return described
 

@@ -10,7 +10,7 @@ from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.reconciliation.sums import PeriodSum
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.records.model import Grant, Record, Sealed
-from pkn_protocol.records.recognised import MARK
+from pkn_protocol.records.recognised import RECOGNISED_MARK
 from pkn_protocol.sync.effects import ReadRecords
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts, RowName, RowsQuery, RowsRead
 from pknd.storage.store.records.lookup import Travelling, of_shorts, travelling
@@ -84,7 +84,7 @@ def read_records(
     requested = [(cid, travelling(db, cid)) for cid in request.ids]
     requested += [match for author, short_ids in request.named for match in of_shorts(db, author, short_ids)]
     sealed_ids = [cid for cid, wire_record in requested if wire_record and wire_record.scope]
-    withheld = _recognised_to_withhold(db, sealed_ids, peer, request.scopes - request.bare)
+    withheld = _recognised_to_withhold(db, sealed_ids, peer, request.scopes - request.bare_scopes)
     for index, (cid, wire_record) in enumerate(requested):
         block = None if cid in withheld else _sendable_block(db, cid, wire_record, request.scopes)
         reply_blocks = [] if block is None else [*(_device_blocks(db, cid) if request.devices else ()), block]
@@ -156,7 +156,7 @@ def _recognised_to_withhold(
         "SELECT outside.id, opened.audience FROM found CROSS JOIN record AS outside ON outside.id = column1"
         " CROSS JOIN record AS opened ON opened.rowid = outside.inner WHERE +opened.mark = ?",
         [(cid,) for cid in sealed_ids],
-        MARK,
+        RECOGNISED_MARK,
     )
     unproven_audiences = set(filter(lacks_key, {audience for _, audience in rows}))
     return {cid for cid, audience in rows if audience in unproven_audiences}

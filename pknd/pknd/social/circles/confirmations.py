@@ -14,8 +14,8 @@ from pknd.storage.store.social.teams import team_of
 
 def pending_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
     """Find the unconfirmed removals from a team or section since the team has had a mailbox."""
-    outer = team_of(db, team.follows) if team.follows else team
-    if outer is None or not outer.mailbox or me not in team.people or len(team.people) == 1:
+    outer = team_of(db, team.followed_team_id) if team.followed_team_id else team
+    if outer is None or not outer.mailbox_hint or me not in team.people or len(team.people) == 1:
         return {}
     since = min(one.time for one, _ in outer.log.admin_acts(SetMailbox))
     return {

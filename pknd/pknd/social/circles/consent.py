@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, did_key
@@ -101,4 +101,4 @@ def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorI
 
 
 def few(names: Sequence[str]) -> str:
-    return short_list(names, _MAX_LISTED_NAMES)
+    return summarise_names(names, _MAX_LISTED_NAMES)

@@ -23,7 +23,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Unknown
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.social.circles.admin_rights import with_right
 from pknd.social.trust.view import PeopleView
@@ -130,7 +130,7 @@ def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
     if record.kind == DROP:
         others = (held for cid in record.replaces if (held := get(db, cid)))
         return any(one.record.author != record.author for one in others) and not has_admin_right(db, record)
-    if (signed := sign_off_of(record)) is not None:
+    if (signed := parse_sign_off(record)) is not None:
         return signed.needs_admin and not has_admin_right(db, record)
     if record.item is None or not (record.is_item or record.kind == PLACE):
         return False
@@ -239,7 +239,7 @@ def _reader_after(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
     Return None if the person does not have that role.
     """
     if isinstance(circle, Team) and person in circle.readers:
-        return sorted(circle.epochs_before_reader(person))
+        return sorted(circle.epochs_before_demotion(person))
     return None
 
 

@@ -8,19 +8,19 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Change, Remove
 from pkn_protocol.teams.disputes import (
-    WITNESS_MS,
-    disputed_causes,
-    open_dispute,
-    own_disputed,
-    void_host,
+    WITNESS_PERIOD_MS,
+    disputed_removals_of,
+    find_forgettable_removals,
+    find_removed_inviter,
+    find_unsettled_removals,
 )
-from pkn_protocol.teams.sections import repetitions
+from pkn_protocol.teams.sections import find_repeated_removals
 from pkn_protocol.teams.team import Team
 from pknd.social.circles.continuations import offers
 from pknd.social.trust.audiences import circle_label, circles_called, full_circle_name
@@ -39,7 +39,7 @@ def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[t
     """
     # The other party of a dispute refuses in any case.
     is_refused = any(one in team.people or one not in team.removers for one in refusers(db, team.id))
-    return own_disputed(team.log, me) if is_refused else []
+    return find_forgettable_removals(team.log, me) if is_refused else []
 
 
 def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
@@ -50,10 +50,10 @@ def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
 
 def forgetting_question(view: PeopleView, team: Team) -> str:
     """Build the prompt that asks the user to withdraw their removal of people, which the team refused."""
-    people = _named(view, team, (act.person for _, act in own_disputed(team.log, view.me)))
+    people = _named(view, team, (act.person for _, act in find_forgettable_removals(team.log, view.me)))
     return (
         f"the members of {team.name} refused your removal of {people}; this computer would forget it,"
-        f"{' also in the sections,' if any(one.follows == team.id for one in view.teams.values()) else ''}"
+        f"{' also in the sections,' if any(one.followed_team_id == team.id for one in view.teams.values()) else ''}"
         f" and if you are still a member, {people} would read what you wrote there since"
     )
 
@@ -67,7 +67,7 @@ def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
         refused = refused_removals(db, me, team)
         forget_changes(db, circle, [one.id for one, _ in refused])
         for section in teams(db).values():
-            if section.follows == circle and (repeated := repetitions(section, refused)):
+            if section.followed_team_id == circle and (repeated := find_repeated_removals(section, refused)):
                 forget_changes(db, section.id, repeated)
 
 
@@ -101,7 +101,7 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
 
     def is_recent(changes: list[Cid]) -> bool:
         arrivals = arrivals_of(db, team.id) if changes else {}
-        return any(abs(now - arrivals.get(one, 0)) <= WITNESS_MS for one in changes)
+        return any(abs(now - arrivals.get(one, 0)) <= WITNESS_PERIOD_MS for one in changes)
 
     # A second continuation would split the circle.
     if not team.admins and (found := [one for one in offers(db, me, view.blocked) if one.id == team.id]):
@@ -116,7 +116,7 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
         text += "; they do not get what you write there" if is_in else "; even an admin cannot add you now"
         advice = "withdraw that removal, and you are in whenever the members list you"
         return Alert("circle-refused", text, step(advice, Step.JOIN_CIRCLE))
-    dispute = open_dispute(log)
+    dispute = find_unsettled_removals(log)
     story = "; ".join(
         f"{_named(view, team, [remover])} removed "
         + _named(view, team, (act.person for one, act in dispute if one.author == remover))
@@ -126,12 +126,12 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
     if not team.admins and (is_in or is_fresh):
         text = f"{name} has no admin left" + (f": {story}" if story else "")
         return Alert("circle-no-admin", text, step("agree on who continues it", Step.CONTINUE_CIRCLE))
-    if is_fresh and (is_in or disputed_causes(log, me)):
+    if is_fresh and (is_in or disputed_removals_of(log, me)):
         text = f"removals in {name} crossed, and all of them count: {story}"
         if me in team.admins:
             return Alert("circle-disputed", text, step("decide who comes back", Step.ADD_MEMBER))
         return Alert("circle-disputed", text, f"ask {admins} to decide who comes back")
-    if (host := void_host(log, me)) and is_recent(list(log.heads_for(me))):
+    if (host := find_removed_inviter(log, me)) and is_recent(list(log.heads_for(me))):
         text = f"you are not in {name}: {_named(view, team, [host])} added you, but was no longer an admin"
         return Alert("circle-void", text, f"ask {admins or 'a member'} to add you")
     return None
@@ -139,4 +139,4 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
 
 def _named(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
     names = sorted(name_in_team(view, team, one) for one in set(people))
-    return short_list(names, _MAX_LISTED_NAMES)
+    return summarise_names(names, _MAX_LISTED_NAMES)

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.changes import READER, Add, Follows, Remove
-from pkn_protocol.teams.sections import due_people, followed_team, removals_by
+from pkn_protocol.teams.sections import followed_team, people_due_for_removal, people_to_remove
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.social.circles.team_upkeep import is_behind, may_act, note_compared
 from pknd.social.circles.team_writer import TeamWriter
@@ -28,7 +28,7 @@ def write_section(
     audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
     choose_circle(db, audience, is_in=True)
     note_compared(db, audience, env.now())
-    # The seats know `follows`, so no member ever holds the section as a plain circle.
+    # The seats know `followed_team_id`, so no member ever holds the section as a plain circle.
     return TeamWriter(db, env, audience).finish(
         Add(me, names.get(me, ""), admin=True),
         Follows(team.id),
@@ -41,7 +41,10 @@ def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> l
     return [
         one
         for one in teams(db).values()
-        if one.follows is not None and team in (None, one.follows) and me in one.admins and is_in(db, me, one)
+        if one.followed_team_id is not None
+        and team in (None, one.followed_team_id)
+        and me in one.admins
+        and is_in(db, me, one)
     ]
 
 
@@ -54,8 +57,8 @@ def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[
     """Map section ids to the people whom this machine must remove because they are not in the team."""
     me, found = env.keys.author, {}
     for section in managed_sections(db, me):
-        team = known_circle(db, section.follows or "")
-        if team is None or not (people := removals_by(me, section, team)):
+        team = known_circle(db, section.followed_team_id or "")
+        if team is None or not (people := people_to_remove(me, section, team)):
             continue
         # A machine that is behind may lack the person's return to the team.
         is_current = not (is_behind(db, env, team) if isinstance(team, Team) else team.has_changes)
@@ -91,4 +94,8 @@ def stored_due(db: Connection, circle: AnyCircle | None) -> frozenset[AuthorId]:
     This reads the database, which may have a removal that the cached `PeopleView` does not show yet.
     """
     team = followed_team(circle)
-    return frozenset() if circle is None or team is None else due_people(circle, known_circle(db, team))
+    return (
+        frozenset()
+        if circle is None or team is None
+        else people_due_for_removal(circle, known_circle(db, team))
+    )

@@ -178,7 +178,7 @@ class NamedCircles(SectionCommands, Participation):
 
         await self.change_members(circle, work)
         said += other_circles(view, self._people.view, circle, people)
-        if circle.id in view.teams and view.teams[circle.id].mailbox:
+        if circle.id in view.teams and view.teams[circle.id].mailbox_hint:
             said.append("take away their access to the storage too, or they can delete the mailbox's files")
             said.append(
                 "work of theirs that no member has read from the mailbox yet waits for an admin's yes"

@@ -60,7 +60,7 @@ def shown_circle(
         outdated=by_name(lacking(db, team.people, Ability.TEAM_LOG)) if team else (),
         team=None if outer is None else audience_label(view, outer),
         sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
-        mailbox=(team.mailbox or None) if team else None,
+        mailbox=(team.mailbox_hint or None) if team else None,
         searches=view.asked_teams.get(outer or circle.id, False),
         due=by_name(due),
         waiting=waiting_words(view, circle, due) if due else None,

@@ -73,7 +73,7 @@ class TeamMembership:
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
         """Add people to the circle."""
-        team, outer = self.team, view.circles.get(self.team.follows or "")
+        team, outer = self.team, view.circles.get(self.team.followed_team_id or "")
         # A newcomer to a section keeps the name that they have in its team, and a reader stays one.
         names = {**view.names, **(outer.names if outer else {}), **team.names}
         readers = {
@@ -154,7 +154,7 @@ class TeamMembership:
         """Revoke an invitation in the team's log, so that no admin accepts it."""
         key = invitation_act(saved).key
         if key in self.team.open_links(0 if env.keys.author in self.team.admins else env.now()):
-            TeamWriter(db, env, self.team.id).write(self.team.link_act(key, 0))
+            TeamWriter(db, env, self.team.id).write(self.team.build_link_act(key, 0))
 
     def end_invitations(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         return self._write(db, env, view, self._revocations(), yes=False)
@@ -241,7 +241,7 @@ class TeamMembership:
 
     def _revocations(self) -> list[Act]:
         # Expired ones too: the clock of this machine may be ahead.
-        return [self.team.link_act(key, 0) for key in self.team.open_links(0)]
+        return [self.team.build_link_act(key, 0) for key in self.team.open_links(0)]
 
     def _write(
         self,

@@ -12,7 +12,14 @@ from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
-from pkn_protocol.teams.disputes import WITNESS_MS, Judgement, is_witness, judge, must_tell, void_host
+from pkn_protocol.teams.disputes import (
+    WITNESS_PERIOD_MS,
+    Judgement,
+    find_removed_inviter,
+    is_witness,
+    judge_changes,
+    must_notify_members,
+)
 from pkn_protocol.teams.log import MAX_CHANGES, ORIGINAL, ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
@@ -161,10 +168,10 @@ def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tupl
     guests = {
         person
         for person in team.voided
-        if void_host(log, person) == me
-        and any(abs(now - arrivals.get(one, 0)) <= WITNESS_MS for one in log.heads_for(person))
+        if find_removed_inviter(log, person) == me
+        and any(abs(now - arrivals.get(one, 0)) <= WITNESS_PERIOD_MS for one in log.heads_for(person))
     }
-    is_disputed = must_tell(log, me, arrivals, now)
+    is_disputed = must_notify_members(log, me, arrivals, now)
     return is_disputed, guests.union(team.people if is_disputed else ())
 
 
@@ -178,7 +185,7 @@ def _judged(
     is_known = bool(held.seats(peer.author)) or is_witness(
         held, peer.author, arrivals_of(db, held.circle), env.now()
     )
-    return judge(held, changes, peer.author, peer.device, is_witness=is_known)
+    return judge_changes(held, changes, peer.author, peer.device, is_witness=is_known)
 
 
 def is_informed(db: sqlite3.Connection, env: Environment, team: Team, peer: AuthorId) -> bool:

@@ -13,7 +13,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.departures import lacks_right
@@ -178,7 +178,9 @@ def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> boo
 
 def _contribution(db: sqlite3.Connection, view: PeopleView, record: Record) -> Contribution:
     about = (
-        None if isinstance(record.body, Item | Comment) and not is_part(record) else get(db, record.item_id)
+        None
+        if isinstance(record.body, Item | Comment) and not is_recognised_part(record)
+        else get(db, record.item_id)
     )
     body = (record if about is None else about.record).body
     title = body.title if isinstance(body, Item) else body.text if isinstance(body, Comment) else ""

@@ -33,7 +33,7 @@ from pkn_protocol.records.model import (
     Unknown,
 )
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
@@ -121,7 +121,7 @@ def _follows(record: Record, copied: Collection[Cid]) -> bool:
         return bool(copied)
     if record.kind == HIDDEN:
         return about_of(record) in copied
-    if isinstance(record.body, Comment) and is_part(record):
+    if isinstance(record.body, Comment) and is_recognised_part(record):
         return record.body.about in copied
     return record.kind not in DELETING_KINDS and any(cid in copied for cid in record.replaces)
 

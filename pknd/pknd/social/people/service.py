@@ -134,10 +134,10 @@ class People:
             except DiskFull:
                 # New leads wait for a later refresh.
                 lists = {
-                    partner: authors & self.view.partners.lists.get(partner, frozenset())
-                    for partner, authors in view.partners.lists.items()
+                    partner: authors & self.view.partners.lead_lists.get(partner, frozenset())
+                    for partner, authors in view.partners.lead_lists.items()
                 }
-                partners = replace(view.partners, lists=lists)
+                partners = replace(view.partners, lead_lists=lists)
                 return replace(view, partners=partners, leads=partners.leads(view.known))
         return view
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import readers_of
-from pkn_protocol.trust.leads import MAX_PARTNER_TEAM, Partners, current_lists, leads_room
+from pkn_protocol.trust.leads import MAX_PARTNER_TEAM_SIZE, Partners, current_lead_lists, leads_disk_budget
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.social.leads import lead_lists, leads_without_room, publishing
@@ -21,7 +21,7 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
         members = view.members(team.id)
         readers = readers_of(team)
         is_asked = view.asked_teams.get(team.id) and not followed_team(team)
-        if is_asked and len(members) <= MAX_PARTNER_TEAM and view.me not in readers:
+        if is_asked and len(members) <= MAX_PARTNER_TEAM_SIZE and view.me not in readers:
             people |= members - readers
     return frozenset(people - view.blocked - {view.me})
 
@@ -42,10 +42,12 @@ def with_leads(db: sqlite3.Connection, view: PeopleView, setting: bool | None, n
     people = partners_of(view)
     valid = (listed for listed in lead_lists(db) if (listed.partner, listed.device) not in view.removed)
     left_out = (leads_without_room(db) - view.known) | view.blocked
-    lists = {partner: authors - left_out for partner, authors in current_lists(valid, people, now).items()}
+    lists = {
+        partner: authors - left_out for partner, authors in current_lead_lists(valid, people, now).items()
+    }
     partners = Partners(people, named_friends(db, view, setting), lists)
     return replace(view, partners=partners, leads=partners.leads(view.known))
 
 
 def lead_quota(view: PeopleView, max_disk: int) -> LeadQuota:
-    return LeadQuota(view.partners.lists.values(), view.leads, leads_room(max_disk))
+    return LeadQuota(view.partners.lead_lists.values(), view.leads, leads_disk_budget(max_disk))

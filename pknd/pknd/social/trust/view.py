@@ -11,7 +11,12 @@ from typing import Protocol
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
-from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin, picked_since
+from pkn_protocol.teams.sections import (
+    followed_team,
+    is_added_by_team_admin,
+    people_added_since,
+    people_due_for_removal,
+)
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import HORIZON, distances, introducers, weights
@@ -297,7 +302,7 @@ def read_view(
         introducers=same.introducers if same else introducers(near, given),
         circles=mine,
         offered=offered,
-        teams=dict(sorted(teams(db).items(), key=lambda one: one[1].follows is not None)),
+        teams=dict(sorted(teams(db).items(), key=lambda one: one[1].followed_team_id is not None)),
         due=due,
         left=left,
         asked_teams=ASKS_TEAM.members(db),
@@ -305,7 +310,7 @@ def read_view(
         introduced=frozenset(TEAM_OF_TWO.members(db)),
         met_in=_met_in(db, me, left.values()),
         picked=frozenset[AuthorId]().union(
-            *(picked_since(one, me, now - _TELLING_MS) for one in mine.values())
+            *(people_added_since(one, me, now - _TELLING_MS) for one in mine.values())
         ),
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
@@ -328,7 +333,9 @@ def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     if team is None or circle.id in choices_of_circles(db):
         return False
     # The user stays when the admin who picked them leaves.
-    is_picked = is_made_by_admin(circle, team, me) and me in team.people and _has_consented(db, me, team)
+    is_picked = (
+        is_added_by_team_admin(circle, team, me) and me in team.people and _has_consented(db, me, team)
+    )
     return is_picked or noted_circles(db, me).get(circle.id, False)
 
 
@@ -358,7 +365,7 @@ def _due(known: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
     return {
         name: people
         for name, one in known.items()
-        if (people := due_people(one, known.get(followed_team(one) or "")))
+        if (people := people_due_for_removal(one, known.get(followed_team(one) or "")))
     }
 
 

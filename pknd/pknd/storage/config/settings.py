@@ -19,7 +19,7 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.reach.addresses import may_keep
+from pkn_protocol.reach.addresses import may_dial_public_address
 from pkn_protocol.records.limits import NAME_BYTES
 from pkn_protocol.records.rosters import is_circle_name, name_in
 from pkn_protocol.search.rank import Weights
@@ -180,7 +180,11 @@ def _public_address(text: str) -> str:
     parts = urlsplit(f"//{text.strip()}")
     host, port = parts.hostname or "", DEFAULT_PORT if parts.port is None else parts.port
     fits = len(host) <= _HOST_CHARS
-    if parts.netloc != text.strip() or "@" in text or not (fits and may_keep(host, port, named_at="::1")):
+    if (
+        parts.netloc != text.strip()
+        or "@" in text
+        or not (fits and may_dial_public_address(host, port, peer_host="::1"))
+    ):
         raise ValueError
     address = str(Listen(host, port))
     return address.rpartition(":")[0] if parts.port is None else address

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from enum import IntEnum, auto
 from weakref import WeakSet
 
-from pkn_protocol.caches import forget_words
+from pkn_protocol.caches import clear_text_caches
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
 from pknd.storage.store.settings import (
@@ -219,9 +219,9 @@ class Changes:
 
     def tell(self, topic: Topic) -> None:
         if topic is Topic.ERASURES:
-            forget_words()
+            clear_text_caches()
             self.cancel_timer()
-            self._forgetting = asyncio.get_running_loop().call_later(FORGET_AGAIN_SECONDS, forget_words)
+            self._forgetting = asyncio.get_running_loop().call_later(FORGET_AGAIN_SECONDS, clear_text_caches)
         self._counts[topic] += 1
         for wakeup in self._wakeups[topic]:
             wakeup.set()

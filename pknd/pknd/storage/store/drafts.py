@@ -10,7 +10,7 @@ from enum import IntEnum
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message
 from pkn_protocol.channel.errors import ChannelError
-from pkn_protocol.live.batches import MAX_DISCARDED_TABS, Clock, joined, read_clock, write_clock
+from pkn_protocol.live.batches import MAX_DISCARDED_TABS, Clock, merge_clocks, read_clock, write_clock
 from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
@@ -108,7 +108,7 @@ def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) 
 
 def note_published(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
     for row in draft_rows(db, item):
-        both = {tab: seq for tab, seq in joined((row.published, clock)).items() if tab in row.clock}
+        both = {tab: seq for tab, seq in merge_clocks((row.published, clock)).items() if tab in row.clock}
         db.execute("UPDATE live_draft SET published = ? WHERE number = ?", (write_clock(both), row.number))
 
 
@@ -117,7 +117,7 @@ def discarded_batches(db: sqlite3.Connection, item: Cid) -> Clock:
 
 
 def note_discarded(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
-    newest = list(joined((discarded_batches(db, item), clock)).items())[-MAX_DISCARDED_TABS:]
+    newest = list(merge_clocks((discarded_batches(db, item), clock)).items())[-MAX_DISCARDED_TABS:]
     DISCARDED.of(item).put(db, write_clock(dict(newest)))
 
 

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Any
 from zlib import crc32
 
-from pkn_protocol.live.drafts import Content
+from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.drafts import delete_drafts, draft_rows
@@ -44,7 +44,7 @@ class Base:
     item: Cid
     versions: tuple[Cid, ...]
     level: int
-    content: Content | None
+    content: DraftContent | None
 
 
 @value_class
@@ -52,7 +52,7 @@ class PrivateDraft:
     id: str
     base: Base | None
     """None for a new text."""
-    present: Content
+    present: DraftContent
     time: int
     cause: Cause = Cause.TYPED
     late: tuple[Cid, ...] = ()
@@ -90,10 +90,10 @@ def read_base(text: str) -> Base:
     raise ValueError("no start of a draft")
 
 
-def _content(given: Any) -> Content:
+def _content(given: Any) -> DraftContent:
     match given:
         case {"title": str(title), "tags": list(tags), "text": str(text)}:
-            return Content(title, tuple(map(str, tags)), text)
+            return DraftContent(title, tuple(map(str, tags)), text)
     raise ValueError("no text of a draft")
 
 
@@ -167,7 +167,7 @@ def clean_private_draft(db: sqlite3.Connection, name: str, clean: Callable[[str]
     fields = {key: value for key, value in draft.fields.items() if key != "live"}
     fields |= {key: clean(fields[key]) for key in ("message", "folder") if key in fields}
     present = draft.present.cleaned(clean)
-    stamp = f"{Cause.CLEANED}.{draft.time + crc32(present.whole.encode())}"
+    stamp = f"{Cause.CLEANED}.{draft.time + crc32(present.full_text.encode())}"
     put_private_draft(
         db, replace(draft, base=base, present=present, cause=Cause.CLEANED, fields=fields, stamp=stamp)
     )

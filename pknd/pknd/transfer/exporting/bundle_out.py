@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk
-from pkn_protocol.text.ancestry import versions_in
+from pkn_protocol.text.ancestry import versions_in_plan
 from pknd.base.disk import (
     Replacement,
     set_aside,
@@ -225,7 +225,9 @@ def _check(path: Path) -> None:
 def _contents_of(db: sqlite3.Connection, rows: Sequence[int], scopes: Collection[bytes]) -> list[Exported]:
     """List the versions whose contents a receiver needs to see the same text: the heads and their bases."""
     states = [state_of(db, held.record.item_id) for row in rows if (held := get_row(db, row)) is not None]
-    needed = dict.fromkeys(cid for one in states for cid in (*one.heads, *versions_in(one.wording.plan)))
+    needed = dict.fromkeys(
+        cid for one in states for cid in (*one.heads, *versions_in_plan(one.text_merge.plan))
+    )
     packed = (held for held in held_versions(db, needed) if not held.scope or held.scope in scopes)
     return [replace(described(db, held), is_plain=True) for held in packed]
 

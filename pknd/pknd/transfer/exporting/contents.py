@@ -65,9 +65,9 @@ class MissingContents:
             store, self._contents, one.item, self._timeout_s * (one.row not in self.missing)
         )
         state = await store.read(lambda db: state_of(db, one.item))
-        is_awaited = not set(state.heads) <= set(state.readable)
-        self.unshown[one.row] = unshown(len(state.wording.beside), is_awaited=is_awaited)
-        notes = [unshown(len(state.wording.beside), is_awaited=False)]
+        is_awaited = not set(state.heads) <= set(state.readable_versions)
+        self.unshown[one.row] = unshown(len(state.text_merge.unmerged), is_awaited=is_awaited)
+        notes = [unshown(len(state.text_merge.unmerged), is_awaited=False)]
         if text is not None:
             self.joined[one.row] = text
             if is_awaited:

@@ -86,7 +86,7 @@ class FeedWriter:
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
         items = tuple(usable[: choice.limit])
         states = await self._env.store.read(lambda db: [state_of(db, parse_cid(one.item)) for one in items])
-        return FeedItems(choice, items, tuple(cid for one in states for cid in one.readable))
+        return FeedItems(choice, items, tuple(cid for one in states for cid in one.readable_versions))
 
     async def note_saved(self, text: bytes, choice: FeedChoice) -> None:
         """Remember the readers of a feed that is written to a file."""

@@ -14,7 +14,7 @@ from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.paths import FRONT_RANK, TOP, names_in
+from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP, names_in
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_type
@@ -91,7 +91,7 @@ def chosen(
         if (item := held.record.item_id) not in seen and (lead := current_version(db, item)) is not None:
             seen.add(item)
             state = state_of(db, item)
-            if request.author is not None or person in (None, state.begun_by) or takes(lead):
+            if request.author is not None or person in (None, state.creator) or takes(lead):
                 yield lead
 
 
@@ -194,10 +194,10 @@ def described(db: sqlite3.Connection, held: StoredRecord, source: Source | None 
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
     state = state_of(db, record.item_id)
-    wording = state.wording if state.is_current(record.id) else wording_of(record)
-    owner = state.begun_by or record.author
+    wording = state.text_merge if state.is_current(record.id) else wording_of(record)
+    owner = state.creator or record.author
     found = Exported(held.rowid, record.item_id, record.author, owner, record.time, wording.title, item.name)
-    found.tags, found.is_plain = wording.tags, state.wording == wording_of(record)
+    found.tags, found.is_plain = wording.tags, state.text_merge == wording_of(record)
     found.rank = state.position.rank
     if item.payload is not None:
         found.media_type, found.size = item.payload.type, item.payload.size
@@ -215,7 +215,7 @@ def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: P
         folders = [_decoded(part) for part in one.source.relative_to(root).parts[:-1]]
         return portable_path([*folders, name])
     folders = names_in(path or TOP)
-    if one.rank == FRONT_RANK and folders[-1:] == [PurePosixPath(name).stem]:
+    if one.rank == FRONT_PAGE_RANK and folders[-1:] == [PurePosixPath(name).stem]:
         folders.pop()  # Its file lay beside the folder.
     if one.owner != view.me:
         folders.insert(0, view.name(one.owner)[0])

@@ -11,8 +11,8 @@ from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Comment
-from pkn_protocol.records.paths import FRONT_RANK, TOP, names_in
-from pkn_protocol.records.quotes import THREAD_MARKS, own_words
+from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP, names_in
+from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle
 from pknd.formats.capture.exports.team_index import (
@@ -91,7 +91,7 @@ class TeamLayout:
             return
         folder = None if place is None else place.path or (None if is_attached else TOP)
         above = names_in(folder) if folder else [_ATTACHMENTS] * is_attached
-        if one.rank == FRONT_RANK and above[-1:] == [PurePosixPath(name).stem]:
+        if one.rank == FRONT_PAGE_RANK and above[-1:] == [PurePosixPath(name).stem]:
             above.pop()
         one.path = free.take(self.top + portable_path([*above, name]))
         item = cid_text(one.item)
@@ -123,12 +123,14 @@ class TeamLayout:
         for shown in comments_of(self._db, held, self._view, versions=ids, files=self._blocks):
             # The shown text has the user's hidden words, and the record's has not.
             record = records[shown.id]
-            if isinstance(body := record.body, Comment) and body.text != THREAD_MARKS.get(body.mark or ""):
+            if isinstance(body := record.body, Comment) and body.text != THREAD_MARK_TEXTS.get(
+                body.mark or ""
+            ):
                 yield TeamComment(
                     shown.id,
                     own_name(self._view, record.author),
                     date_text(shown.time)[:10],
-                    without_comments(own_words(body)),
+                    without_comments(text_without_quote(body)),
                     shown.reply_to,
                     shown.quote,
                     shown.resolved,
@@ -150,7 +152,7 @@ class TeamLayout:
                     child.is_front
                     and PurePosixPath(self.items[child.item].path).stem.lower() not in FRONT_NAMES
                 ):
-                    self.files[child.item] = replace(self.files[child.item], rank=FRONT_RANK)
+                    self.files[child.item] = replace(self.files[child.item], rank=FRONT_PAGE_RANK)
                 if folder == TOP or not child.is_front:
                     yield self._line(margin, child.title, child.item)
 

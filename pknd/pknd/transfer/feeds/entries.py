@@ -9,7 +9,7 @@ from dataclasses import field, replace
 from urllib.parse import urlsplit
 
 from pkn_protocol.records import limits
-from pkn_protocol.records.feed_entries import EntryMark, entry_mark
+from pkn_protocol.records.feed_entries import FeedEntryInfo, read_feed_entry
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
@@ -124,7 +124,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             continue
         files = tuple((part.url, part.media_type, part.size) for part in one.entry.enclosures)
         draft = replace(
-            draft.with_fields(feed=title), entry=EntryMark(feed.first_url, guid, address, digest, files)
+            draft.with_fields(feed=title), entry=FeedEntryInfo(feed.first_url, guid, address, digest, files)
         )
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
     renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)
@@ -183,7 +183,7 @@ def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int
 def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
     """Whether the current version is the feed's: neither retracted nor edited by the user."""
     heads = [one.record for one in versions(db, last.item) if one.head]
-    return bool(heads) and all(head.id == last.record or entry_mark(head) for head in heads)
+    return bool(heads) and all(head.id == last.record or read_feed_entry(head) for head in heads)
 
 
 def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> ParsedContent:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records import limits
-from pkn_protocol.records.feed_entries import entry_mark
+from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -60,4 +60,4 @@ def _draft_again(
     parsed = replace(stored(store, held, people), excerpt=body.excerpt, lang=body.lang)
     draft = draft_next(state, record, parsed, replaced_with(db, set(state.heads)), has_new_text=False)
     draft = draft.with_fields(feed=clipped(feed_title(db, record) or "", limits.NAME_BYTES) or None)
-    return replace(draft, entry=entry_mark(record), preconditions=(same_heads(state),))
+    return replace(draft, entry=read_feed_entry(record), preconditions=(same_heads(state),))

@@ -123,7 +123,7 @@ class Follower:
         return [failure(file.path, file.problem) for file in self.others if file.cause] + [
             FailedFile(shown(Path(path)), error)
             for path, (_, _, error) in self._failed.items()
-            if not NoticeCode.ERASED_WORDS.marks(error)
+            if not NoticeCode.ERASED_WORDS.matches(error)
         ]
 
     async def kept_back(self) -> list[FileNote]:
@@ -473,7 +473,7 @@ class Follower:
 
 def held_files(summary: ImportSummary) -> list[str]:
     """List the files that wait until the user has checked them for erased words."""
-    return [one.path for one in summary.skipped if NoticeCode.ERASED_WORDS.marks(one.note)]
+    return [one.path for one in summary.skipped if NoticeCode.ERASED_WORDS.matches(one.note)]
 
 
 def _is_moved(folder: FollowedFolder) -> bool:

@@ -136,11 +136,11 @@ class Folders:
         alerts = [
             Alert("folder-denied", f"pkn is not allowed to read the followed folder {shown(path)}", cure)
             for path, one in self._followers.items()
-            if NoticeCode.FOLDER_DENIED.marks(one.note)
+            if NoticeCode.FOLDER_DENIED.matches(one.note)
         ]
         listing = Notice("", NextStep(Step.LIST_FOLDERS))
         for path, follower in list(self._followers.items()):
-            if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.marks(follower.note):
+            if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.note):
                 text = f"the followed folder {shown(path)} is missing or empty, so no changes come from it"
                 step = Notice("bring it back, or stop following it", NextStep(Step.LIST_FOLDERS))
                 fault, hint = (step, "") if follower.is_moved else ("", step)
@@ -153,7 +153,7 @@ class Folders:
                 text = f"a followed folder keeps back {kept[0].path}{more} until you say yes"
                 alerts.append(Alert("folder-kept-back", text, listing))
             if conflicted := [
-                file.path for file in follower.failed if NoticeCode.MERGE_CONFLICT.marks(file.error)
+                file.path for file in follower.failed if NoticeCode.MERGE_CONFLICT.matches(file.error)
             ]:
                 text = f"a followed folder waits for the merge conflict in {conflicted[0]}"
                 alerts.append(Alert("folder-conflict", text, listing))

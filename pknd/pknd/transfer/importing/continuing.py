@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.targets import former_name, name_key
+from pkn_protocol.records.targets import hash_former_name, name_key
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
@@ -86,7 +86,7 @@ def continue_items(
         is_copy = _is_newer_upload(scan, plans, sources)
     for number, source in sources.items():
         one, item, state = scan.files[number], source.item, state_of(db, source.item)
-        owner = state.begun_by or people.me
+        owner = state.creator or people.me
         said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
         is_present = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
@@ -95,7 +95,7 @@ def continue_items(
             # It has no path by which it could be known, and an equal file changes nothing.
             is_asked = (is_present or not is_copy) and source.digest != one.file.digest
         # As a new item, the file would get past the check for erased words.
-        is_asked = is_asked and (again or not state.cleaned or source.digest == one.file.digest)
+        is_asked = is_asked and (again or not state.max_level or source.digest == one.file.digest)
         if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
             found.unconfirmed.append(said)
             continue
@@ -112,7 +112,7 @@ def _find_renamed(
         if folder in names and not scan.files[number].is_shown:
             # The writer reads a bad file again, and reports it.
             with suppress(DomainError, OSError):
-                if former_name(name_key(scan.parsed_content(number).title)) in names[folder]:
+                if hash_former_name(name_key(scan.parsed_content(number).title)) in names[folder]:
                     yield number
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.paths import FRONT_RANK, UNFIT, typed_path
+from pkn_protocol.records.paths import FRONT_PAGE_RANK, UNFIT, typed_path
 from pkn_protocol.records.places import Placement
 from pknd.library.editing.filing import Filing, obstacle
 from pknd.social.trust.own_circles import PRIVATE
@@ -33,7 +33,7 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
             continue
         tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
         whole = whole_tree(db, tree, people.me, now)
-        if rank == FRONT_RANK:
+        if rank == FRONT_PAGE_RANK:
             if len(whole.children(parent, limit=2)) > 1:
                 continue
             # Its file and folder were renamed, and the subpages have moved already.
@@ -43,10 +43,10 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
         seen = TreeReader(db, Filter(audience=state.audience, now=now), people.me) if is_personal else whole
         if (tree, folder) in taken or not seen.has(folder) or _has_front_page(seen, folder):
             continue
-        if state.position.rank != FRONT_RANK and folder in folders_of(db, state.item):
+        if state.position.rank != FRONT_PAGE_RANK and folder in folders_of(db, state.item):
             continue
         taken.add((tree, folder))
-        filing.items[state.item] = Placement(path=folder, rank=FRONT_RANK)
+        filing.items[state.item] = Placement(path=folder, rank=FRONT_PAGE_RANK)
         if rank and not setting_of(db, tree, folder).rank:
             filing.set_folder(tree, folder, rank=rank)
     return filing
@@ -70,4 +70,6 @@ def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[
 def _has_front_page(reader: TreeReader, folder: str) -> bool:
     """Tell whether a folder has its own front page. Below a page, "Home" is a subpage like any other."""
     front = reader.front(folder)
-    return front is not None and (front.rank == FRONT_RANK or Path(front.name or "").stem.lower() != "home")
+    return front is not None and (
+        front.rank == FRONT_PAGE_RANK or Path(front.name or "").stem.lower() != "home"
+    )

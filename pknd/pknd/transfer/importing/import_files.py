@@ -22,7 +22,7 @@ from pkn_protocol.control.work import (
     PlannedFile,
     Progress,
 )
-from pkn_protocol.file_formats import LAID_OUT, suffix_of
+from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
@@ -265,7 +265,7 @@ class Importer:
         replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
         if request.dry_run and chosen is None:
             for seen, (number, one) in enumerate(planned.new.items(), 1):
-                if one.audience != PRIVATE and suffix_of(one.file.path.name) in LAID_OUT:
+                if one.audience != PRIVATE and suffix_of(one.file.path.name) in STRUCTURED_SUFFIXES:
                     done.notes += await asyncio.to_thread(_hidden_parts, scan, number, self._publisher)
                     yield Progress(seen, len(planned.new), shown(one.file.path))
         if not request.dry_run:

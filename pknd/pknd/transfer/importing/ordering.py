@@ -82,7 +82,11 @@ async def order_tree(
     store, people = env.store, publisher.people
 
     def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
-        return item is not None and (state := state_of(db, item)).owner == people.me and state.begun >= since
+        return (
+            item is not None
+            and (state := state_of(db, item)).owner == people.me
+            and state.created_at >= since
+        )
 
     def plan(db: sqlite3.Connection, file: Path, held: StoredRecord) -> _Plan | None:
         key = APPLIED_CONTENTS.of(held.record.item_id)
@@ -201,7 +205,7 @@ class _Planner:
         found: dict[str, dict[Cid, Spot]] = {}
         for state in (state_of(self._db, one.item) for one in chapters if one.item is not None):
             if state.circle in self._view.circles or (
-                state.circle is None and state.begun_by == self._view.me
+                state.circle is None and state.creator == self._view.me
             ):
                 tree, folder = state.circle or OWN_TREE, state.path or TOP
                 found.setdefault(tree, {})[state.item] = Spot(folder, self._front(tree, folder) == state.item)

@@ -78,7 +78,7 @@ class ReturningFile:
             return Return(alike, _LOCKED)
         held = {cid_text(one.record.id): one.record for one in versions(db, state.item) if one.shown}
         if (base := held.get((self.origin and self.origin.version) or "")) is None:
-            obstacle = _NO_BASE if not self.origin else ERASED if state.cleaned else _ABSENT
+            obstacle = _NO_BASE if not self.origin else ERASED if state.max_level else _ABSENT
             return Return(alike, "" if self.again else obstacle)
         history = VersionHistory(held.values())
         if noted and base.id in (past := history.upto([noted.record])):

@@ -19,7 +19,7 @@ from pkn_protocol.records.limits import TEXT_BYTES
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import Placement
-from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, repetition
+from pkn_protocol.records.quotes import RESOLVED, THREAD_MARK_TEXTS, quote_prefix
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
@@ -123,7 +123,9 @@ async def _write_comments(
         except DomainError as error:
             problems.append(f"a comment by {comment.author} was not imported: {error.message}")
     try:
-        if marks := [draft(body=Comment(first, THREAD_MARKS[RESOLVED], mark=RESOLVED)) for first in resolved]:
+        if marks := [
+            draft(body=Comment(first, THREAD_MARK_TEXTS[RESOLVED], mark=RESOLVED)) for first in resolved
+        ]:
             await publisher.commit(marks)
     except DomainError as error:
         problems.append(f"its resolved threads are open: {error.message}")
@@ -134,6 +136,6 @@ def _body(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comme
     """Draft a comment. The user signs it, so its first line names its writer, if there is room."""
     quote = in_record(comment.quote) if comment.quote else None
     words = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
-    text = f"{repetition(quote)}{comment.author}, {comment.date}:\n\n{words}"
-    fitting = text if len(text.encode()) <= TEXT_BYTES else repetition(quote) + words
+    text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{words}"
+    fitting = text if len(text.encode()) <= TEXT_BYTES else quote_prefix(quote) + words
     return Comment(about, checked_text(fitting, "comment"), quote=quote)

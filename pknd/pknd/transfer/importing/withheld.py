@@ -72,13 +72,13 @@ def kept_narrow(scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView)
         is_finished = scan.keeps and plan.audience == PRIVATE and not scan.files[number].is_shown
         if plan.is_same and not is_finished:
             continue
-        if NoticeCode.READERS_OF_SOURCES.marks(plan.why) or plan.why == MAY_BE_RENAMED:
+        if NoticeCode.READERS_OF_SOURCES.matches(plan.why) or plan.why == MAY_BE_RENAMED:
             yield FileNote(
                 shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.why}"
             )
         elif (
             scan.files[number].readers.keeps
-            and NoticeCode.READERS_AS_BEFORE.marks(plan.why)
+            and NoticeCode.READERS_AS_BEFORE.matches(plan.why)
             and scan.files[number].readers.stated is None
             and widens(plan.audience, usual, people)
         ):

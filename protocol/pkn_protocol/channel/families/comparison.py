@@ -21,8 +21,8 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked_integer, checked_list
 from pkn_protocol.records.limits import TIME_MOST
 
-_PERIOD_MOST = 2**32
-_GROUP_MOST = 2**20
+_MAX_PERIOD = 2**32
+_MAX_GROUP_NUMBER = 2**20
 _UNIT_BYTES: Mapping[m.Form, int] = {
     m.Form.CODE: 17,
     m.Form.SHORT: 8,
@@ -31,11 +31,11 @@ _UNIT_BYTES: Mapping[m.Form, int] = {
 }
 
 
-def _form(value: Value | None) -> m.Form:
+def _read_form(value: Value | None) -> m.Form:
     return m.Form(checked_integer(value, "form", 0, max(m.Form)))
 
 
-def _data(form: m.Form, value: Value | None) -> bytes:
+def _read_data(form: m.Form, value: Value | None) -> bytes:
     """Whole units of the form."""
     data = checked_bytes(value, "data", 0, m.MAX_DATA_BYTES)
     if len(data) % _UNIT_BYTES[form]:
@@ -43,64 +43,66 @@ def _data(form: m.Form, value: Value | None) -> bytes:
     return data
 
 
-def _hash(value: Value) -> bytes:
+def _read_author_hash(value: Value) -> bytes:
     return checked_bytes(value, "author", HASH_BYTES, HASH_BYTES)
 
 
-def _number(fields: Fields) -> int:
+def _read_number(fields: Fields) -> int:
     return fields.integer("n", 1, COUNT)
 
 
-def _period(value: Value) -> int:
-    return checked_integer(value, "period", 0, _PERIOD_MOST)
+def _read_period(value: Value) -> int:
+    return checked_integer(value, "period", 0, _MAX_PERIOD)
 
 
-def _rows(fields: Fields) -> m.Rows:
-    form = _form(fields.take("form"))
+def _read_rows(fields: Fields) -> m.Rows:
+    form = _read_form(fields.take("form"))
     return m.Rows(
-        _number(fields),
+        _read_number(fields),
         fields.integer("total", 0, COUNT),
         form,
-        _data(form, fields.take("data")),
+        _read_data(form, fields.take("data")),
         flag(fields, "more"),
     )
 
 
-def _group(value: Value) -> m.Group:
+def _read_group(value: Value) -> m.Group:
     parts = checked_list(value, "groups", 6, 6)
-    form = _form(parts[4])
+    form = _read_form(parts[4])
     return m.Group(
         scope(parts[0]),
-        _hash(parts[1]),
-        tuple(map(_period, checked_list(parts[2], "periods", 1, m.MAX_PERIODS))),
+        _read_author_hash(parts[1]),
+        tuple(map(_read_period, checked_list(parts[2], "periods", 1, m.MAX_PERIODS))),
         checked_integer(parts[3], "total", 0, COUNT),
         form,
-        _data(form, parts[5]),
+        _read_data(form, parts[5]),
     )
 
 
-def _ask(value: Value) -> m.IdsAsk:
+def _read_ids_ask(value: Value) -> m.IdsAsk:
     group, form, count = checked_list(value, "asks", 3, 3)
     return m.IdsAsk(
-        checked_integer(group, "group", 0, _GROUP_MOST),
-        _form(form),
+        checked_integer(group, "group", 0, _MAX_GROUP_NUMBER),
+        _read_form(form),
         checked_integer(count, "count", 0, COUNT),
     )
 
 
-def _part(value: Value) -> m.Part:
-    group, number, data = checked_list(value, "parts", 3, 3)
-    form = _form(number)
-    return m.Part(checked_integer(group, "group", 0, _GROUP_MOST), form, _data(form, data))
+def _read_part(value: Value) -> m.Part:
+    group, form_number, data = checked_list(value, "parts", 3, 3)
+    form = _read_form(form_number)
+    return m.Part(checked_integer(group, "group", 0, _MAX_GROUP_NUMBER), form, _read_data(form, data))
 
 
-def _row_ids(value: Value) -> m.RowIds:
+def _read_row_ids(value: Value) -> m.RowIds:
     parts = checked_list(value, "rows", 5, 5)
-    form = _form(parts[3])
-    return m.RowIds(scope(parts[0]), _hash(parts[1]), _period(parts[2]), form, _data(form, parts[4]))
+    form = _read_form(parts[3])
+    return m.RowIds(
+        scope(parts[0]), _read_author_hash(parts[1]), _read_period(parts[2]), form, _read_data(form, parts[4])
+    )
 
 
-def _without_empty(fields: dict[str, Value]) -> dict[str, Value]:
+def _omit_empty(fields: dict[str, Value]) -> dict[str, Value]:
     """Lists and flags may be absent when they are empty or false."""
     return {name: value for name, value in fields.items() if value is not False and value != []}
 
@@ -117,7 +119,7 @@ COMPARISON: Table = (
             KIB,
             Stage.OPEN,
             lambda f: m.Compare(
-                _number(f),
+                _read_number(f),
                 f.integer("a", 0, TIME_MOST),
                 f.integer("m", 0, COUNT),
                 f.integer("y", 0, COUNT),
@@ -132,19 +134,19 @@ COMPARISON: Table = (
             m.Same,
             KIB,
             Stage.OPEN,
-            lambda f: m.Same(_number(f)),
+            lambda f: m.Same(_read_number(f)),
             lambda x: {"n": x.number},
         ),
     ),
-    ("stale", Row(m.Stale, KIB, Stage.OPEN, lambda f: m.Stale(_number(f)), lambda x: {"n": x.number})),
+    ("stale", Row(m.Stale, KIB, Stage.OPEN, lambda f: m.Stale(_read_number(f)), lambda x: {"n": x.number})),
     (
         "rows",
         Row(
             m.Rows,
             LARGEST_MESSAGE,
             Stage.OPEN,
-            _rows,
-            lambda x: _without_empty(
+            _read_rows,
+            lambda x: _omit_empty(
                 {
                     "n": x.number,
                     "total": x.total,
@@ -161,7 +163,7 @@ COMPARISON: Table = (
             m.MoreRows,
             KIB,
             Stage.OPEN,
-            lambda f: m.MoreRows(_number(f), f.integer("count", 0, COUNT)),
+            lambda f: m.MoreRows(_read_number(f), f.integer("count", 0, COUNT)),
             lambda x: {"n": x.number, "count": x.count},
         ),
     ),
@@ -172,12 +174,12 @@ COMPARISON: Table = (
             LARGEST_MESSAGE,
             Stage.OPEN,
             lambda f: m.Groups(
-                _number(f),
+                _read_number(f),
                 f.bytes("rows", 0, m.MAX_DATA_BYTES),
-                tuple(map(_group, listed(f, "groups", m.MAX_PARTS))),
+                tuple(map(_read_group, listed(f, "groups", m.MAX_PARTS))),
                 flag(f, "more"),
             ),
-            lambda x: _without_empty(
+            lambda x: _omit_empty(
                 {
                     "n": x.number,
                     "rows": x.rows,
@@ -196,9 +198,9 @@ COMPARISON: Table = (
             LARGEST_MESSAGE,
             Stage.OPEN,
             lambda f: m.MoreIds(
-                _number(f), tuple(map(_ask, listed(f, "asks", m.MAX_PARTS))), flag(f, "more")
+                _read_number(f), tuple(map(_read_ids_ask, listed(f, "asks", m.MAX_PARTS))), flag(f, "more")
             ),
-            lambda x: _without_empty(
+            lambda x: _omit_empty(
                 {
                     "n": x.number,
                     "asks": [[ask.group, int(ask.form), ask.count] for ask in x.asks],
@@ -214,9 +216,9 @@ COMPARISON: Table = (
             LARGEST_MESSAGE,
             Stage.OPEN,
             lambda f: m.Parts(
-                _number(f), tuple(map(_part, listed(f, "parts", m.MAX_PARTS))), flag(f, "more")
+                _read_number(f), tuple(map(_read_part, listed(f, "parts", m.MAX_PARTS))), flag(f, "more")
             ),
-            lambda x: _without_empty({"n": x.number, "parts": _write_parts(x.parts), "more": x.more}),
+            lambda x: _omit_empty({"n": x.number, "parts": _write_parts(x.parts), "more": x.more}),
         ),
     ),
     (
@@ -226,12 +228,12 @@ COMPARISON: Table = (
             LARGEST_MESSAGE,
             Stage.OPEN,
             lambda f: m.Lacks(
-                _number(f),
-                tuple(map(_part, listed(f, "groups", m.MAX_PARTS))),
-                tuple(map(_row_ids, listed(f, "rows", m.MAX_PARTS))),
+                _read_number(f),
+                tuple(map(_read_part, listed(f, "groups", m.MAX_PARTS))),
+                tuple(map(_read_row_ids, listed(f, "rows", m.MAX_PARTS))),
                 flag(f, "more"),
             ),
-            lambda x: _without_empty(
+            lambda x: _omit_empty(
                 {
                     "n": x.number,
                     "groups": _write_parts(x.groups),

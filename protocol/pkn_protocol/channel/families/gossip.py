@@ -16,27 +16,27 @@ _MAX_PARTS = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
 """Enough for every announcement, however its ids are spread over its lists."""
 
 
-def _shorts(data: bytes) -> tuple[ShortId, ...]:
+def _read_short_ids(data: bytes) -> tuple[ShortId, ...]:
     if len(data) % SHORT_BYTES:
         raise BadField(f"d: {len(data)} bytes are no multiple of {SHORT_BYTES}")
-    return tuple(ShortId(data[at : at + SHORT_BYTES]) for at in range(0, len(data), SHORT_BYTES))
+    return tuple(ShortId(data[offset : offset + SHORT_BYTES]) for offset in range(0, len(data), SHORT_BYTES))
 
 
-def _announced(data: bytes) -> Iterator[m.Announced]:
-    at = 0
-    while at < len(data):
-        head = data[at : at + _HEAD_BYTES]
-        end = at + _HEAD_BYTES + head[0] * SHORT_BYTES
+def _read_announced(data: bytes) -> Iterator[m.Announced]:
+    offset = 0
+    while offset < len(data):
+        head = data[offset : offset + _HEAD_BYTES]
+        end = offset + _HEAD_BYTES + head[0] * SHORT_BYTES
         if len(head) < _HEAD_BYTES or end > len(data) or not head[0]:
             raise BadField("d: a part is cut off, or empty")
-        yield m.Announced(head[2:], _shorts(data[at + _HEAD_BYTES : end]), head[1])
-        at = end
+        yield m.Announced(head[2:], _read_short_ids(data[offset + _HEAD_BYTES : end]), head[1])
+        offset = end
 
 
 def _read_announce(fields: Fields) -> m.Announce:
-    most = _MAX_PARTS * _HEAD_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
+    max_bytes = _MAX_PARTS * _HEAD_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
     lists: list[m.Announced] = []
-    for number, part in enumerate(_announced(fields.bytes("d", 0, most)), 1):
+    for number, part in enumerate(_read_announced(fields.bytes("d", 0, max_bytes)), 1):
         if number > _MAX_PARTS:
             raise BadField(f"d: more than {_MAX_PARTS} parts")
         if lists and (lists[-1].author, lists[-1].hops) == (part.author, part.hops):
@@ -51,27 +51,27 @@ def _read_announce(fields: Fields) -> m.Announce:
 def _write_announce(announce: m.Announce) -> dict[str, Value]:
     data = bytearray()
     for part in announce.lists:
-        for at in range(0, len(part.shorts), _MAX_IDS_PER_PART):
-            shorts = part.shorts[at : at + _MAX_IDS_PER_PART]
+        for offset in range(0, len(part.shorts), _MAX_IDS_PER_PART):
+            shorts = part.shorts[offset : offset + _MAX_IDS_PER_PART]
             data += bytes((len(shorts), part.hops)) + part.author + b"".join(shorts)
     return {"d": bytes(data)}
 
 
-def _tree(data: bytes, least: m.Tree) -> m.Tree:
-    if not least <= data[0] <= m.Tree.EVERYBODY:
+def _read_tree(data: bytes, minimum: m.Tree) -> m.Tree:
+    if not minimum <= data[0] <= m.Tree.EVERYBODY:
         raise BadField(f"d: no tree is {data[0]}")
     return m.Tree(data[0])
 
 
 def _read_graft(fields: Fields) -> m.Graft:
-    head = 1 + HASH_BYTES
-    data = fields.bytes("d", head, head + m.MAX_FETCHED_RECORDS * SHORT_BYTES)
-    return m.Graft(data[1:head], _shorts(data[head:]), _tree(data, m.Tree.NOBODY))
+    head_bytes = 1 + HASH_BYTES
+    data = fields.bytes("d", head_bytes, head_bytes + m.MAX_FETCHED_RECORDS * SHORT_BYTES)
+    return m.Graft(data[1:head_bytes], _read_short_ids(data[head_bytes:]), _read_tree(data, m.Tree.NOBODY))
 
 
 def _read_prune(fields: Fields) -> m.Prune:
     data = fields.bytes("d", 1 + HASH_BYTES)
-    return m.Prune(data[1:], _tree(data, m.Tree.AUTHOR))
+    return m.Prune(data[1:], _read_tree(data, m.Tree.AUTHOR))
 
 
 GOSSIP: Table = (

@@ -12,7 +12,7 @@ _SIGNATURE_BYTES = 64
 _NONCE_BYTES = 32
 
 
-def _record(fields: Fields) -> bytes:
+def _read_device_record(fields: Fields) -> bytes:
     """Empty where it is absent."""
     value = fields.take("record")
     return b"" if value is None else checked_bytes(value, "record", 1, RECORD_BYTES)
@@ -71,7 +71,9 @@ HANDSHAKE: Table = (
             m.Welcome,
             RECORD_BYTES + KIB,
             Stage.HANDSHAKE,
-            lambda f: m.Welcome(f.bytes("sig", _SIGNATURE_BYTES), _record(f), f.bytes("token", 32)),
+            lambda f: m.Welcome(
+                f.bytes("sig", _SIGNATURE_BYTES), _read_device_record(f), f.bytes("token", 32)
+            ),
             lambda x: (
                 {"sig": x.signature, "token": x.token}
                 | ({"record": x.device_record} if x.device_record else {})

@@ -12,13 +12,13 @@ from pkn_protocol.records.limits import AUDIENCE_BYTES, NAME_BYTES
 _MAX_DATA_BYTES = 200 * KIB
 
 
-def _state(f: Fields) -> m.JoinState:
-    value = f.integer("state", 0, 255)
+def _read_join_state(fields: Fields) -> m.JoinState:
+    value = fields.integer("state", 0, 255)
     return m.JoinState(value) if value in tuple(m.JoinState) else m.JoinState.NOT_NOW
 
 
-def _further(x: m.Join | m.Joined) -> dict[str, Value]:
-    fields: dict[str, Value] = {"name": x.name, "data": x.data}
+def _write_name_and_data(message: m.Join | m.Joined) -> dict[str, Value]:
+    fields: dict[str, Value] = {"name": message.name, "data": message.data}
     return {name: value for name, value in fields.items() if value}
 
 
@@ -34,7 +34,7 @@ INVITATIONS: Table = (
                 f.optional_text("name", NAME_BYTES) or "",
                 f.optional_bytes("data", 1, _MAX_DATA_BYTES) or b"",
             ),
-            lambda x: {"proof": x.proof, **_further(x)},
+            lambda x: {"proof": x.proof, **_write_name_and_data(x)},
         ),
     ),
     (
@@ -54,11 +54,11 @@ INVITATIONS: Table = (
             256 * KIB,
             Stage.OPEN,
             lambda f: m.Joined(
-                _state(f),
+                _read_join_state(f),
                 f.optional_text("name", NAME_BYTES) or "",
                 f.optional_bytes("data", 1, _MAX_DATA_BYTES) or b"",
             ),
-            lambda x: {"state": int(x.state), **_further(x)},
+            lambda x: {"state": int(x.state), **_write_name_and_data(x)},
         ),
     ),
 )

@@ -15,49 +15,49 @@ _HOST_BYTES = 253
 """The longest name in DNS."""
 
 
-def _given(**fields: Value | None) -> dict[str, Value]:
+def _omit_empty(**fields: Value | None) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value}
 
 
-def _sized(f: Fields, name: str, size: int, most: int) -> tuple[bytes, ...]:
-    return tuple(checked_bytes(part, name, size, size) for part in listed(f, name, most))
+def _read_fixed_size_list(fields: Fields, name: str, size: int, limit: int) -> tuple[bytes, ...]:
+    return tuple(checked_bytes(part, name, size, size) for part in listed(fields, name, limit))
 
 
-def _host(value: Value) -> str:
+def _read_host(value: Value) -> str:
     packed = checked_bytes(value, "address", 4, 16)
     if len(packed) not in (4, 16):
         raise BadField("address: 4 or 16 bytes are expected")
     return str(ip_address(packed))
 
 
-def _endpoint(packed: bytes) -> m.Endpoint:
-    return _host(packed[:-2]), int.from_bytes(packed[-2:], "big")
+def _read_endpoint(packed: bytes) -> m.Endpoint:
+    return _read_host(packed[:-2]), int.from_bytes(packed[-2:], "big")
 
 
 def _write_endpoint(endpoint: m.Endpoint) -> bytes:
     return ip_address(endpoint[0]).packed + endpoint[1].to_bytes(2, "big")
 
 
-def _listeners(f: Fields) -> tuple[m.Endpoint, ...]:
-    parts = (checked_bytes(part, "listeners", 6, 18) for part in listed(f, "listeners", m.MAX_LISTENERS))
-    return tuple(map(_endpoint, parts))
+def _read_listeners(fields: Fields) -> tuple[m.Endpoint, ...]:
+    parts = (checked_bytes(part, "listeners", 6, 18) for part in listed(fields, "listeners", m.MAX_LISTENERS))
+    return tuple(map(_read_endpoint, parts))
 
 
 def _write_listeners(listeners: tuple[m.Endpoint, ...]) -> list[Value]:
-    return [_write_endpoint(one) for one in listeners]
+    return [_write_endpoint(endpoint) for endpoint in listeners]
 
 
-def _offer(f: Fields) -> m.Offer:
-    port = f.optional_integer("port", 0, 65_535) or 0
-    return m.Offer(port, tuple(map(_host, listed(f, "hosts", 2))), _listeners(f))
+def _read_offer(fields: Fields) -> m.Offer:
+    port = fields.optional_integer("port", 0, 65_535) or 0
+    return m.Offer(port, tuple(map(_read_host, listed(fields, "hosts", 2))), _read_listeners(fields))
 
 
 def _write_offer(offer: m.Offer) -> dict[str, Value]:
     hosts: list[Value] = [ip_address(host).packed for host in offer.hosts]
-    return _given(port=offer.port, hosts=hosts, listeners=_write_listeners(offer.listeners))
+    return _omit_empty(port=offer.port, hosts=hosts, listeners=_write_listeners(offer.listeners))
 
 
-def _contact(keys: bytes) -> m.Contact:
+def _read_contact(keys: bytes) -> m.Contact:
     return m.Contact(DeviceId(keys[:KEY_BYTES]), AuthorId(keys[KEY_BYTES:]))
 
 
@@ -65,104 +65,129 @@ def _write_contact(contact: m.Contact | None) -> bytes:
     return b"" if contact is None else contact.device + contact.author
 
 
-def _caller(f: Fields) -> m.Contact | None:
-    keys = f.optional_bytes("caller", 2 * KEY_BYTES, 2 * KEY_BYTES)
-    return None if keys is None else _contact(keys)
+def _read_caller(fields: Fields) -> m.Contact | None:
+    keys = fields.optional_bytes("caller", 2 * KEY_BYTES, 2 * KEY_BYTES)
+    return None if keys is None else _read_contact(keys)
 
 
-def _seek(f: Fields) -> m.Seek:
+def _read_seek(fields: Fields) -> m.Seek:
     return m.Seek(
-        _sized(f, "people", HASH_BYTES, m.MAX_LOOKUP_HASHES),
-        _sized(f, "guests", HASH_BYTES, m.MAX_GUESTS),
-        _sized(f, "handles", HANDLE_BYTES, m.MAX_GUESTS),
-        flag(f, "listed"),
+        _read_fixed_size_list(fields, "people", HASH_BYTES, m.MAX_LOOKUP_HASHES),
+        _read_fixed_size_list(fields, "guests", HASH_BYTES, m.MAX_GUESTS),
+        _read_fixed_size_list(fields, "handles", HANDLE_BYTES, m.MAX_GUESTS),
+        flag(fields, "listed"),
     )
 
 
-def _write_seek(x: m.Seek) -> dict[str, Value]:
-    return _given(people=list(x.people), guests=list(x.guests), handles=list(x.handles), listed=x.listed)
+def _write_seek(message: m.Seek) -> dict[str, Value]:
+    return _omit_empty(
+        people=list(message.people),
+        guests=list(message.guests),
+        handles=list(message.handles),
+        listed=message.listed,
+    )
 
 
-def _colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
+def _read_colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
     packed = checked_bytes(value, "colleagues", 2 * KEY_BYTES + 6, 2 * KEY_BYTES + 18)
-    return _contact(packed[: 2 * KEY_BYTES]), _endpoint(packed[2 * KEY_BYTES :])
+    return _read_contact(packed[: 2 * KEY_BYTES]), _read_endpoint(packed[2 * KEY_BYTES :])
 
 
-def _present(f: Fields) -> m.Present:
-    seen, host = f.take("seen"), f.optional_text("host", _HOST_BYTES)
+def _read_present(fields: Fields) -> m.Present:
+    seen, host = fields.take("seen"), fields.optional_text("host", _HOST_BYTES)
     return m.Present(
-        tuple(map(_contact, _sized(f, "contacts", 2 * KEY_BYTES, m.MAX_PRESENT_CONTACTS))),
-        None if seen is None else _host(seen),
-        _listeners(f),
-        flag(f, "trusts"),
-        flag(f, "helper"),
-        tuple(map(_colleague, listed(f, "colleagues", m.MAX_COLLEAGUES))),
-        None if host is None else (host, f.integer("port", 1, 65_535)),
+        tuple(
+            map(
+                _read_contact,
+                _read_fixed_size_list(fields, "contacts", 2 * KEY_BYTES, m.MAX_PRESENT_CONTACTS),
+            )
+        ),
+        None if seen is None else _read_host(seen),
+        _read_listeners(fields),
+        flag(fields, "trusts"),
+        flag(fields, "helper"),
+        tuple(map(_read_colleague, listed(fields, "colleagues", m.MAX_COLLEAGUES))),
+        None if host is None else (host, fields.integer("port", 1, 65_535)),
     )
 
 
-def _write_present(x: m.Present) -> dict[str, Value]:
-    return _given(
-        contacts=[_write_contact(contact) for contact in x.contacts],
-        seen=None if x.seen is None else ip_address(x.seen).packed,
-        listeners=_write_listeners(x.listeners),
-        trusts=x.trusts,
-        helper=x.helper,
-        colleagues=[_write_contact(contact) + _write_endpoint(at) for contact, at in x.colleagues],
-        host=x.public[0] if x.public else None,
-        port=x.public[1] if x.public else None,
+def _write_present(message: m.Present) -> dict[str, Value]:
+    return _omit_empty(
+        contacts=[_write_contact(contact) for contact in message.contacts],
+        seen=None if message.seen is None else ip_address(message.seen).packed,
+        listeners=_write_listeners(message.listeners),
+        trusts=message.trusts,
+        helper=message.helper,
+        colleagues=[
+            _write_contact(contact) + _write_endpoint(endpoint) for contact, endpoint in message.colleagues
+        ],
+        host=message.public[0] if message.public else None,
+        port=message.public[1] if message.public else None,
     )
 
 
-def _introduce(f: Fields) -> m.Introduce:
-    return m.Introduce(DeviceId(f.bytes("device", KEY_BYTES)), _offer(f))
+def _read_introduce(fields: Fields) -> m.Introduce:
+    return m.Introduce(DeviceId(fields.bytes("device", KEY_BYTES)), _read_offer(fields))
 
 
-def _write_introduce(x: m.Introduce) -> dict[str, Value]:
-    return {"device": x.device, **_write_offer(x.offer)}
+def _write_introduce(message: m.Introduce) -> dict[str, Value]:
+    return {"device": message.device, **_write_offer(message.offer)}
 
 
-def _meet(f: Fields) -> m.Meet:
-    return m.Meet(_offer(f), _caller(f), f.optional_integer("wait", 0, m.MAX_WAIT_MS) or 0)
+def _read_meet(fields: Fields) -> m.Meet:
+    return m.Meet(
+        _read_offer(fields), _read_caller(fields), fields.optional_integer("wait", 0, m.MAX_WAIT_MS) or 0
+    )
 
 
-def _write_meet(x: m.Meet) -> dict[str, Value]:
-    return _write_offer(x.offer) | _given(caller=_write_contact(x.caller), wait=x.wait_ms)
+def _write_meet(message: m.Meet) -> dict[str, Value]:
+    return _write_offer(message.offer) | _omit_empty(
+        caller=_write_contact(message.caller), wait=message.wait_ms
+    )
 
 
-def _relay(f: Fields) -> m.Relay:
-    device = f.optional_bytes("device", KEY_BYTES, KEY_BYTES)
-    proof = f.optional_bytes("proof", HANDLE_BYTES, HANDLE_BYTES)
+def _read_relay(fields: Fields) -> m.Relay:
+    device = fields.optional_bytes("device", KEY_BYTES, KEY_BYTES)
+    proof = fields.optional_bytes("proof", HANDLE_BYTES, HANDLE_BYTES)
     if (device is None) == (proof is None):
         raise BadField("either device or proof is expected")
     return m.Relay(None if device is None else DeviceId(device), proof)
 
 
-def _come(f: Fields) -> m.Come:
-    handle = f.optional_bytes("handle", HANDLE_BYTES, HANDLE_BYTES)
-    return m.Come(f.bytes("ticket", TICKET_BYTES), _caller(f), handle)
+def _read_come(fields: Fields) -> m.Come:
+    handle = fields.optional_bytes("handle", HANDLE_BYTES, HANDLE_BYTES)
+    return m.Come(fields.bytes("ticket", TICKET_BYTES), _read_caller(fields), handle)
 
 
-def _write_come(x: m.Come) -> dict[str, Value]:
-    return _given(ticket=x.ticket, caller=_write_contact(x.caller), handle=x.handle)
+def _write_come(message: m.Come) -> dict[str, Value]:
+    return _omit_empty(ticket=message.ticket, caller=_write_contact(message.caller), handle=message.handle)
 
 
-def _arranged(f: Fields) -> m.Arranged:
-    number = f.integer("state", 0, 255)
+def _read_arranged(fields: Fields) -> m.Arranged:
+    number = fields.integer("state", 0, 255)
     state = m.ReachState(number) if number in tuple(m.ReachState) else m.ReachState.BUSY
-    return m.Arranged(state, _offer(f), f.optional_bytes("ticket", TICKET_BYTES, TICKET_BYTES))
+    return m.Arranged(state, _read_offer(fields), fields.optional_bytes("ticket", TICKET_BYTES, TICKET_BYTES))
 
 
-def _write_arranged(x: m.Arranged) -> dict[str, Value]:
-    return {"state": int(x.state), **_write_offer(x.offer), **_given(ticket=x.ticket)}
+def _write_arranged(message: m.Arranged) -> dict[str, Value]:
+    return {"state": int(message.state), **_write_offer(message.offer), **_omit_empty(ticket=message.ticket)}
 
 
 REACH: Table = (
-    ("seek", Row(m.Seek, 16 * KIB, Stage.OPEN, _seek, _write_seek)),
-    ("present", Row(m.Present, 8 * KIB, Stage.OPEN, _present, _write_present)),
-    ("introduce", Row(m.Introduce, KIB, Stage.OPEN, _introduce, _write_introduce)),
-    ("meet", Row(m.Meet, KIB, Stage.OPEN, _meet, _write_meet)),
-    ("relay", Row(m.Relay, KIB, Stage.OPEN, _relay, lambda x: _given(device=x.device, proof=x.proof))),
-    ("come", Row(m.Come, KIB, Stage.OPEN, _come, _write_come)),
-    ("arranged", Row(m.Arranged, KIB, Stage.OPEN, _arranged, _write_arranged)),
+    ("seek", Row(m.Seek, 16 * KIB, Stage.OPEN, _read_seek, _write_seek)),
+    ("present", Row(m.Present, 8 * KIB, Stage.OPEN, _read_present, _write_present)),
+    ("introduce", Row(m.Introduce, KIB, Stage.OPEN, _read_introduce, _write_introduce)),
+    ("meet", Row(m.Meet, KIB, Stage.OPEN, _read_meet, _write_meet)),
+    (
+        "relay",
+        Row(
+            m.Relay,
+            KIB,
+            Stage.OPEN,
+            _read_relay,
+            lambda message: _omit_empty(device=message.device, proof=message.proof),
+        ),
+    ),
+    ("come", Row(m.Come, KIB, Stage.OPEN, _read_come, _write_come)),
+    ("arranged", Row(m.Arranged, KIB, Stage.OPEN, _read_arranged, _write_arranged)),
 )

@@ -20,35 +20,35 @@ from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked
 from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 
 
-def _small_blocks(fields: Fields) -> m.Blocks:
+def _read_small_blocks(fields: Fields) -> m.Blocks:
     parts = listed(fields, "blocks", m.MAX_IDS_PER_REQUEST)
     return m.Blocks(tuple(checked_bytes(part, "blocks", 0, m.SMALL_BLOCK_BYTES) for part in parts))
 
 
-def _short_ids(value: Value) -> m.ShortIds:
+def _read_short_ids(value: Value) -> m.ShortIds:
     author, joined = checked_list(value, "shorts", 2, 2)
     data = checked_bytes(joined, "shorts", SHORT_BYTES, m.MAX_FETCHED_RECORDS * SHORT_BYTES)
     if len(data) % SHORT_BYTES:
         raise BadField(f"shorts: {len(data)} bytes are no multiple of {SHORT_BYTES}")
     return m.ShortIds(
         checked_bytes(author, "shorts", HASH_BYTES, HASH_BYTES),
-        tuple(ShortId(data[at : at + SHORT_BYTES]) for at in range(0, len(data), SHORT_BYTES)),
+        tuple(ShortId(data[offset : offset + SHORT_BYTES]) for offset in range(0, len(data), SHORT_BYTES)),
     )
 
 
-def _through(fields: Fields) -> m.Through | None:
+def _read_through(fields: Fields) -> m.Through | None:
     steps = fields.optional_integer("through", 1, m.MAX_THROUGH_STEPS)
     if steps is None:
         return None
     return m.Through(fields.record("item"), steps, flag(fields, "content"), flag(fields, "whole"))
 
 
-def _fetch(fields: Fields) -> m.Fetch:
+def _read_fetch(fields: Fields) -> m.Fetch:
     fetch = m.Fetch(
         links(fields, "ids", m.MAX_FETCHED_RECORDS),
         flag(fields, "devices"),
-        tuple(map(_short_ids, listed(fields, "shorts", m.MAX_FETCHED_RECORDS))),
-        _through(fields),
+        tuple(map(_read_short_ids, listed(fields, "shorts", m.MAX_FETCHED_RECORDS))),
+        _read_through(fields),
     )
     if fetch.through and (len(fetch.ids) != 1 or fetch.shorts):
         raise BadField("through: exactly one id is asked for")
@@ -67,7 +67,7 @@ def _write_fetch(fetch: m.Fetch) -> dict[str, Value]:
     return fields
 
 
-def _records(fields: Fields) -> m.Records:
+def _read_records(fields: Fields) -> m.Records:
     return m.Records(
         blocks(fields),
         links(fields, "missing", m.MAX_FETCHED_RECORDS),
@@ -79,23 +79,27 @@ def _records(fields: Fields) -> m.Records:
 
 
 def _write_records(records: m.Records) -> dict[str, Value]:
-    told: dict[str, Value] = {"age": records.age_ms, "lacks": records.lacks, "whole": records.whole}
+    optional_fields: dict[str, Value] = {
+        "age": records.age_ms,
+        "lacks": records.lacks,
+        "whole": records.whole,
+    }
     return {
         "blocks": list(records.blocks),
         "missing": list(map(CidLink, records.missing)),
         "more": records.more,
-        **{name: value for name, value in told.items() if value},
+        **{name: value for name, value in optional_fields.items() if value},
     }
 
 
 RECORDS: Table = (
     (
         "fetch",
-        Row(m.Fetch, 32 * KIB, Stage.OPEN, _fetch, _write_fetch),
+        Row(m.Fetch, 32 * KIB, Stage.OPEN, _read_fetch, _write_fetch),
     ),
     (
         "records",
-        Row(m.Records, 256 * KIB, Stage.OPEN, _records, _write_records),
+        Row(m.Records, 256 * KIB, Stage.OPEN, _read_records, _write_records),
     ),
     (
         "p",
@@ -181,5 +185,8 @@ RECORDS: Table = (
             lambda x: {"cids": list(map(CidLink, x.cids))},
         ),
     ),
-    ("blocks", Row(m.Blocks, 256 * KIB, Stage.OPEN, _small_blocks, lambda x: {"blocks": list(x.blocks)})),
+    (
+        "blocks",
+        Row(m.Blocks, 256 * KIB, Stage.OPEN, _read_small_blocks, lambda x: {"blocks": list(x.blocks)}),
+    ),
 )

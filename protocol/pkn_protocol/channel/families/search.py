@@ -39,7 +39,7 @@ _MAX_POSITION = 10_000_000
 """Of a page or a second, as in recognised words."""
 
 
-def _term(value: Value) -> m.QueryTerm:
+def _read_term(value: Value) -> m.QueryTerm:
     word, stems, frequency = checked_list(value, "terms", 3, 3)
     return m.QueryTerm(
         checked_text(word, "terms", _WORD_BYTES, 1),
@@ -52,79 +52,79 @@ def _write_terms(terms: tuple[m.QueryTerm, ...]) -> Value:
     return [[term.word, list(term.stems), term.frequency] for term in terms]
 
 
-def _phrases(f: Fields, name: str) -> tuple[tuple[str, ...], ...]:
-    return tuple(texts(part, name, m.MAX_TERMS, _WORD_BYTES) for part in listed(f, name, m.MAX_TERMS))
+def _read_phrases(fields: Fields, name: str) -> tuple[tuple[str, ...], ...]:
+    return tuple(texts(part, name, m.MAX_TERMS, _WORD_BYTES) for part in listed(fields, name, m.MAX_TERMS))
 
 
-def _period(f: Fields, name: str) -> str | None:
-    text = f.optional_text(name, len("2019-03-01"))
+def _read_period(fields: Fields, name: str) -> str | None:
+    text = fields.optional_text(name, len("2019-03-01"))
     if text is not None and not re.fullmatch("[0-9]{4}(-[0-9]{2}){0,2}", text):
         raise BadField(f"{name}: a year, month or day is expected")
     return text
 
 
-def _read_ask(f: Fields) -> m.Ask:
-    author = f.optional_bytes("author", KEY_BYTES, KEY_BYTES)
+def _read_ask(fields: Fields) -> m.Ask:
+    author = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES)
     return m.Ask(
-        query_id=f.bytes("id", _QUERY_ID_BYTES),
-        text=f.text("text", _TEXT_BYTES, least=0),
-        terms=tuple(map(_term, listed(f, "terms", m.MAX_TERMS * 8))),
-        phrases=_phrases(f, "phrases"),
-        excluded_phrases=_phrases(f, "excluded_phrases"),
-        excluded=tuple(map(_term, listed(f, "excluded", m.MAX_TERMS * 8))),
-        documents=f.integer("documents", 0, COUNT),
-        mean_length=f.integer("mean_length", 0, COUNT),
-        limit=f.integer("limit", 1, m.MAX_HITS),
-        nodes=f.integer("nodes", 0, 1024),
-        most_bytes=f.integer("bytes", 0, 2**24),
-        hops=f.integer("hops", 0, 16),
-        timeout_ms=f.integer("timeout_ms", 1, 60_000),
-        tags=f.texts("tags", TAGS, TAG_BYTES),
+        query_id=fields.bytes("id", _QUERY_ID_BYTES),
+        text=fields.text("text", _TEXT_BYTES, least=0),
+        terms=tuple(map(_read_term, listed(fields, "terms", m.MAX_TERMS * 8))),
+        phrases=_read_phrases(fields, "phrases"),
+        excluded_phrases=_read_phrases(fields, "excluded_phrases"),
+        excluded=tuple(map(_read_term, listed(fields, "excluded", m.MAX_TERMS * 8))),
+        documents=fields.integer("documents", 0, COUNT),
+        mean_length=fields.integer("mean_length", 0, COUNT),
+        limit=fields.integer("limit", 1, m.MAX_HITS),
+        nodes=fields.integer("nodes", 0, 1024),
+        most_bytes=fields.integer("bytes", 0, 2**24),
+        hops=fields.integer("hops", 0, 16),
+        timeout_ms=fields.integer("timeout_ms", 1, 60_000),
+        tags=fields.texts("tags", TAGS, TAG_BYTES),
         author=None if author is None else AuthorId(author),
-        kind=f.optional_text("kind", KIND_BYTES),
-        since=f.optional_integer("since", 0, TIME_MOST),
-        as_typed=flag(f, "as_typed"),
-        dated_from=_period(f, "from"),
-        dated_until=_period(f, "until"),
-        public=flag(f, "public"),
+        kind=fields.optional_text("kind", KIND_BYTES),
+        since=fields.optional_integer("since", 0, TIME_MOST),
+        as_typed=flag(fields, "as_typed"),
+        dated_from=_read_period(fields, "from"),
+        dated_until=_read_period(fields, "until"),
+        public=flag(fields, "public"),
         seen=tuple(
             checked_bytes(part, "seen", HASH_BYTES, HASH_BYTES)
-            for part in listed(f, "seen", m.MAX_SEEN_DEVICES)
+            for part in listed(fields, "seen", m.MAX_SEEN_DEVICES)
         ),
     )
 
 
-def _write_ask(a: m.Ask) -> dict[str, Value]:
+def _write_ask(ask: m.Ask) -> dict[str, Value]:
     fields: dict[str, Value] = {
-        "id": a.query_id,
-        "text": a.text,
-        "terms": _write_terms(a.terms),
-        "phrases": [list(phrase) for phrase in a.phrases],
-        "excluded": _write_terms(a.excluded),
-        "documents": a.documents,
-        "mean_length": a.mean_length,
-        "limit": a.limit,
-        "nodes": a.nodes,
-        "bytes": a.most_bytes,
-        "hops": a.hops,
-        "timeout_ms": a.timeout_ms,
+        "id": ask.query_id,
+        "text": ask.text,
+        "terms": _write_terms(ask.terms),
+        "phrases": [list(phrase) for phrase in ask.phrases],
+        "excluded": _write_terms(ask.excluded),
+        "documents": ask.documents,
+        "mean_length": ask.mean_length,
+        "limit": ask.limit,
+        "nodes": ask.nodes,
+        "bytes": ask.most_bytes,
+        "hops": ask.hops,
+        "timeout_ms": ask.timeout_ms,
     }
-    if a.tags:
-        fields["tags"] = list(a.tags)
-    if a.excluded_phrases:
-        fields["excluded_phrases"] = [list(phrase) for phrase in a.excluded_phrases]
-    if a.seen:
-        fields["seen"] = list(a.seen)
-    fields |= _present({"author": a.author, "kind": a.kind, "since": a.since})
-    fields |= _present({"from": a.dated_from, "until": a.dated_until})
-    return fields | _present({"as_typed": a.as_typed or None, "public": a.public or None})
+    if ask.tags:
+        fields["tags"] = list(ask.tags)
+    if ask.excluded_phrases:
+        fields["excluded_phrases"] = [list(phrase) for phrase in ask.excluded_phrases]
+    if ask.seen:
+        fields["seen"] = list(ask.seen)
+    fields |= _omit_none({"author": ask.author, "kind": ask.kind, "since": ask.since})
+    fields |= _omit_none({"from": ask.dated_from, "until": ask.dated_until})
+    return fields | _omit_none({"as_typed": ask.as_typed or None, "public": ask.public or None})
 
 
-def _present(fields: dict[str, Value | None]) -> dict[str, Value]:
+def _omit_none(fields: dict[str, Value | None]) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _hit(value: Value) -> m.AnswerHit:
+def _read_hit(value: Value) -> m.AnswerHit:
     cid, score, passage, marks, confirmed = checked_list(value, "hits", 5, 5)
     if not isinstance(confirmed, bool):
         raise BadField("hits: true or false is expected")
@@ -139,38 +139,40 @@ def _hit(value: Value) -> m.AnswerHit:
     )
 
 
-def _correction(value: Value) -> tuple[str, str]:
-    word, instead = checked_list(value, "corrected", 2, 2)
-    return checked_text(word, "corrected", _WORD_BYTES, 1), checked_text(instead, "corrected", _WORD_BYTES, 1)
+def _read_correction(value: Value) -> tuple[str, str]:
+    word, replacement = checked_list(value, "corrected", 2, 2)
+    return checked_text(word, "corrected", _WORD_BYTES, 1), checked_text(
+        replacement, "corrected", _WORD_BYTES, 1
+    )
 
 
-def _read_hits(f: Fields) -> tuple[m.AnswerHit, ...]:
+def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
     """Released peers refuse a hit with a sixth element, so the details are a list of their own."""
-    hits = [*map(_hit, listed(f, "hits", m.MAX_HITS))]
-    for entry in map(Fields, listed(f, "details", m.MAX_HITS)):
-        at = entry.integer("hit", 0, len(hits) - 1)
+    hits = [*map(_read_hit, listed(fields, "hits", m.MAX_HITS))]
+    for detail_fields in map(Fields, listed(fields, "details", m.MAX_HITS)):
+        position = detail_fields.integer("hit", 0, len(hits) - 1)
         detail = m.HitDetail(
-            entry.integer("relevance", 0, COUNT),
-            entry.optional_integer("page", 1, _MAX_POSITION),
-            entry.optional_integer("seconds", 0, _MAX_POSITION),
-            tuple(map(_correction, listed(entry, "corrected", _MAX_CORRECTIONS))),
+            detail_fields.integer("relevance", 0, COUNT),
+            detail_fields.optional_integer("page", 1, _MAX_POSITION),
+            detail_fields.optional_integer("seconds", 0, _MAX_POSITION),
+            tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
         )
-        hits[at] = replace(hits[at], detail=detail)
+        hits[position] = replace(hits[position], detail=detail)
     return tuple(hits)
 
 
 def _write_details(answers: m.Answers) -> dict[str, Value]:
     details: list[Value] = [
-        _present(
+        _omit_none(
             {
-                "hit": at,
+                "hit": position,
                 "relevance": detail.relevance,
                 "page": detail.page,
                 "seconds": detail.seconds and min(detail.seconds, _MAX_POSITION),
                 "corrected": [list(pair) for pair in detail.corrected] or None,
             }
         )
-        for at, hit in enumerate(answers.hits)
+        for position, hit in enumerate(answers.hits)
         if (detail := hit.detail)
     ]
     return {"details": details} if details else {}

@@ -82,10 +82,10 @@ def flag(fields: Fields, name: str) -> bool:
 
 
 def scope(value: Value) -> bytes:
-    found = checked_bytes(value, "scope", 0, SCOPE_BYTES)
-    if len(found) not in (0, SCOPE_BYTES):
+    tag = checked_bytes(value, "scope", 0, SCOPE_BYTES)
+    if len(tag) not in (0, SCOPE_BYTES):
         raise BadField("scope: 0 or 16 bytes are expected")
-    return found
+    return tag
 
 
 def key(fields: Fields, name: str) -> bytes:

@@ -11,12 +11,14 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import AUDIENCE_BYTES
 
 
-def _pull(f: Fields) -> m.Pull:
-    tags = tuple(checked_bytes(one, "tags", TAG_BYTES, TAG_BYTES) for one in listed(f, "tags", m.MAX_PROOFS))
-    return m.Pull(f.text("circle", AUDIENCE_BYTES), links(f, "ids", m.MAX_FETCHED_RECORDS), tags)
+def _read_pull(fields: Fields) -> m.Pull:
+    tags = tuple(
+        checked_bytes(tag, "tags", TAG_BYTES, TAG_BYTES) for tag in listed(fields, "tags", m.MAX_PROOFS)
+    )
+    return m.Pull(fields.text("circle", AUDIENCE_BYTES), links(fields, "ids", m.MAX_FETCHED_RECORDS), tags)
 
 
-def _box(value: Value) -> tuple[Cid, bytes]:
+def _read_key_box(value: Value) -> tuple[Cid, bytes]:
     change, box = checked_list(value, "keys", 2, 2)
     return checked_record(change, "keys"), checked_bytes(box, "keys", BOX_BYTES, BOX_BYTES)
 
@@ -38,7 +40,7 @@ TEAMS: Table = (
             m.Pull,
             128 * KIB,
             Stage.OPEN,
-            _pull,
+            _read_pull,
             lambda x: {"circle": x.circle, "ids": list(map(CidLink, x.ids)), "tags": list(x.tags)},
         ),
     ),
@@ -50,7 +52,7 @@ TEAMS: Table = (
             Stage.OPEN,
             lambda f: m.Changes(
                 blocks(f),
-                tuple(map(_box, listed(f, "keys", m.MAX_FETCHED_RECORDS))),
+                tuple(map(_read_key_box, listed(f, "keys", m.MAX_FETCHED_RECORDS))),
                 flag(f, "member"),
                 flag(f, "more"),
                 flag(f, "refused"),

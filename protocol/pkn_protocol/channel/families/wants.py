@@ -31,30 +31,30 @@ from pkn_protocol.records.limits import TIME_MOST
 _LEADS_BYTES = 65_536
 
 
-def _floor(value: Value) -> m.WantEntry:
-    author, time, lowest = checked_list(value, "floor", 3, 3)
+def _read_entry_with_floor(value: Value) -> m.WantEntry:
+    author, time, lowest_id = checked_list(value, "floor", 3, 3)
     return m.WantEntry(
         checked_bytes(author, "floor", HASH_BYTES, HASH_BYTES),
-        (checked_integer(time, "floor", 0, TIME_MOST), checked_record(lowest, "floor")),
+        (checked_integer(time, "floor", 0, TIME_MOST), checked_record(lowest_id, "floor")),
     )
 
 
-def _hashes(fields: Fields, name: str) -> Iterator[bytes]:
+def _read_author_hashes(fields: Fields, name: str) -> Iterator[bytes]:
     value = fields.take(name)
     data = b"" if value is None else checked_bytes(value, name, 0, m.MAX_WANTED_AUTHORS * HASH_BYTES)
     if len(data) % HASH_BYTES:
         raise BadField(f"{name}: {len(data)} bytes are no multiple of {HASH_BYTES}")
-    return (data[at : at + HASH_BYTES] for at in range(0, len(data), HASH_BYTES))
+    return (data[offset : offset + HASH_BYTES] for offset in range(0, len(data), HASH_BYTES))
 
 
 def _read_want(fields: Fields) -> m.Want:
-    plain = tuple(map(m.WantEntry, _hashes(fields, "a")))
-    floors = map(_floor, listed(fields, "f", m.MAX_WANTED_AUTHORS - len(plain)))
+    without_floor = tuple(map(m.WantEntry, _read_author_hashes(fields, "a")))
+    with_floor = map(_read_entry_with_floor, listed(fields, "f", m.MAX_WANTED_AUTHORS - len(without_floor)))
     return m.Want(
         fields.integer("n", 1, COUNT),
         fields.optional_integer("b", 0, COUNT) or 0,
-        (*plain, *floors),
-        tuple(_hashes(fields, "d")),
+        (*without_floor, *with_floor),
+        tuple(_read_author_hashes(fields, "d")),
         flag(fields, "m"),
         flag(fields, "o"),
     )
@@ -64,10 +64,10 @@ def _write_want(want: m.Want) -> dict[str, Value]:
     fields: dict[str, Value] = {"n": want.number}
     if want.base:
         fields["b"] = want.base
-    if plain := [entry.author for entry in want.add if entry.floor is None]:
-        fields["a"] = b"".join(plain)
-    if floors := [(entry.author, *entry.floor) for entry in want.add if entry.floor is not None]:
-        fields["f"] = [[author, time, CidLink(lowest)] for author, time, lowest in floors]
+    if without_floor := [entry.author for entry in want.add if entry.floor is None]:
+        fields["a"] = b"".join(without_floor)
+    if with_floor := [(entry.author, *entry.floor) for entry in want.add if entry.floor is not None]:
+        fields["f"] = [[author, time, CidLink(lowest_id)] for author, time, lowest_id in with_floor]
     if want.drop:
         fields["d"] = b"".join(want.drop)
     if want.more:

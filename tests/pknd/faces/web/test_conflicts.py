@@ -19,7 +19,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.ids import did_key
-from pkn_protocol.text.conflicts import after_choice, named_disputes, split_lines
+from pkn_protocol.text.conflicts import conflicts_by_name, resolve_conflict, split_lines
 from pkn_protocol.text.merge import count_conflicts
 from pknd.daemon import Daemon
 from pknd.formats.capture.syntax.headings import heading_of
@@ -88,8 +88,8 @@ def test_both_paragraphs_stay_paragraphs_and_both_rows_stay_rows() -> None:
         ("Top\n\n" + marked("Hers.\n", "His.\n"), "Top\n\nHers.\n\nHis.\n"),
         ("- top\n" + marked("- hers\n", "- his\n"), "- top\n- hers\n- his\n"),
     ):
-        [name] = named_disputes(split_lines(text))
-        assert after_choice(text, name, None) == both and after_choice(text, name, 2) is None
+        [name] = conflicts_by_name(split_lines(text))
+        assert resolve_conflict(text, name, None) == both and resolve_conflict(text, name, 2) is None
 
 
 def test_lines_that_only_look_like_marks_stay_text() -> None:
@@ -100,8 +100,8 @@ def test_lines_that_only_look_like_marks_stay_text() -> None:
         assert heading_of(text) == "What <<<<<<< means"
     assert "=======" in without_conflict_marks(quoted)
     for hers in (quoted, headed):
-        [name] = named_disputes(split_lines(text := marked(hers, "his\n")))
-        assert [after_choice(text, name, kept) for kept in range(3)] == [hers, "his\n", None]
+        [name] = conflicts_by_name(split_lines(text := marked(hers, "his\n")))
+        assert [resolve_conflict(text, name, kept) for kept in range(3)] == [hers, "his\n", None]
 
 
 def test_a_terminal_shows_only_the_block_of_a_conflict_as_typed() -> None:

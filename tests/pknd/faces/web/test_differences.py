@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_protocol.text.conflicts import after_choices, pairs_in, split_lines
+from pkn_protocol.text.conflicts import find_two_way_conflicts, resolve_conflicts, split_lines
 from pknd.faces.web.pages.differences import places
 
 LINES = st.lists(st.sampled_from(["", "one", "two words", "- a", "+ b", "@@ x", "-- c"]), max_size=8)
@@ -37,11 +37,13 @@ def test_every_added_line_is_shown(before: list[str], after: list[str]) -> None:
 )
 def test_a_place_is_chosen_and_the_rest_stays(rest: str) -> None:
     lines = split_lines(f"{rest}\n<<<<<<< Anna\nhers\n=======\nhis\n>>>>>>> Bruno\n{rest}")
-    [(place, names)] = pairs_in(lines)
+    [(place, names)] = find_two_way_conflicts(lines)
     assert names == ["Anna", "Bruno"]
     for kept, words in ((0, "hers"), (1, "his"), (None, "hers\nhis")):
-        assert after_choices(lines, [(place, kept)]) == f"{rest}\n{words}\n{rest}"
+        assert resolve_conflicts(lines, [(place, kept)]) == f"{rest}\n{words}\n{rest}"
 
 
 def test_an_underlined_heading_is_not_taken_for_a_mark() -> None:
-    assert not pairs_in(split_lines("<<<<<<< Anna\nTides\n=======\nhers\n=======\nhis\n>>>>>>> Bruno"))
+    assert not find_two_way_conflicts(
+        split_lines("<<<<<<< Anna\nTides\n=======\nhers\n=======\nhis\n>>>>>>> Bruno")
+    )

@@ -8,7 +8,7 @@ from unittest.mock import patch
 
 import pytest
 
-from pkn_protocol.caches import forget_words
+from pkn_protocol.caches import clear_text_caches
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pknd.faces.web.pages import formatted
@@ -39,7 +39,7 @@ async def test_a_stored_page_follows_names_upgrades_erasures_and_rights(tmp_path
 
         async def morning(*, is_rendered: bool) -> str:
             await settle()
-            forget_words()
+            clear_text_caches()
             async with browser_of(ben.daemon) as reader:
                 with patch.object(formatted, "markup_of", wraps=markup_of) as render:
                     _, view = await reader.get(f"/items/{item}")

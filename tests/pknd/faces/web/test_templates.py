@@ -12,7 +12,7 @@ from jinja2.runtime import LoopContext
 
 import pknd
 from pkn_protocol import control
-from pkn_protocol.text.conflicts import Dispute
+from pkn_protocol.text.conflicts import ConflictBlock
 from pknd.faces.notifications.service import Notifications
 from pknd.formats.html.outline import Heading
 from pknd.library.reading.collections import Branch
@@ -48,7 +48,7 @@ def names_in_python(file: Path) -> set[object]:
 def unknown_names(folder: Path, planted: str = "") -> set[str]:
     """Find the variables and attributes in templates that neither the source nor a template defines."""
     sources = [*folder.rglob("*.py"), *Path(control.__file__).parent.glob("*.py")]
-    shown = (Heading, Entry, Branch, TrashPlan, Change, Header, Notifications, Dispute)
+    shown = (Heading, Entry, Branch, TrashPlan, Change, Header, Notifications, ConflictBlock)
     sources += [Path(inspect.getfile(one)) for one in shown]
     known, used = OF_JINJA.union(*map(names_in_python, sources)), set[str]()
     for text in (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html"))):

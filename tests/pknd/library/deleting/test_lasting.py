@@ -16,7 +16,7 @@ from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest
-from pkn_protocol.pages.rules import first_state
+from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
@@ -257,7 +257,7 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         assert found
         first = found.record
         text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
-        forged = draft_next(first_state(first), first, text, (first.id,))
+        forged = draft_next(initial_state(first), first, text, (first.id,))
         await publish_unplanned(ben.daemon, [forged.with_fields(cleaned=ben.env.now())])
         await settle(20)
         assert await text_of(cy.daemon, item) == "Nonsense.\n"

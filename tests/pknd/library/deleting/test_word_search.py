@@ -13,7 +13,7 @@ from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest, RetractSummary
-from pkn_protocol.live.drafts import Content
+from pkn_protocol.live.drafts import DraftContent
 from pknd.storage.store.private_drafts import PrivateDraft, private_drafts, put_private_draft
 from tests.support.authoring import seen, text_of
 from tests.support.wiki import CIRCLE, page, wiki
@@ -42,7 +42,7 @@ async def test_a_name_goes_from_a_team_its_drafts_and_on_request_its_sections(tm
         await library.sign_offs.sign(pay, SignRequest())
         await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest())
         await library.readers.change(pay, ReadersRequest("board", confirmed=True))
-        draft = PrivateDraft("new", None, Content("Party", (), "Invite Mark."), 1, fields={"to": CIRCLE})
+        draft = PrivateDraft("new", None, DraftContent("Party", (), "Invite Mark."), 1, fields={"to": CIRCLE})
         await store.write(lambda db: put_private_draft(db, draft))
 
         assert {hit for one in (await erase(dry_run=True)).items for hit in one.hits} == {

@@ -118,7 +118,7 @@ def test_a_received_version_and_its_text_need_no_history(db: sqlite3.Connection,
         counts = [Counter[str](), Counter[str]()]
         counting(lambda db, arrival=arrival: ingest_many(db, [arrival], now=NOW), counts[0])(db)
         counting(lambda db, cid=version.id: _complete(db, cid), counts[1])(db)
-        assert state_of(db, version.item_id).wording.merged == (version.id,)
+        assert state_of(db, version.item_id).text_merge.merged == (version.id,)
         costs.append(counts)
     db.execute("ROLLBACK")
     for step in range(2):

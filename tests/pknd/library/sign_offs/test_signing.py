@@ -31,7 +31,7 @@ from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Device
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.sign_offs.marks import WORDS
+from pkn_protocol.sign_offs.marks import MARK_TEXTS
 from pkn_protocol.sign_offs.proof import check_proof
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
@@ -130,7 +130,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
                 CIRCLE, RoleRequest("Ben", role, yes=True)
             )
             await settle()
-        approval = Comment(version, WORDS[APPROVED], base=(version,), mark=APPROVED)
+        approval = Comment(version, MARK_TEXTS[APPROVED], base=(version,), mark=APPROVED)
         await write_record(ben.daemon, "comment", approval, audience=audience, item=version)
         await settle()
         await circles.remove(CIRCLE, CircleRequest(people=("Ben",), yes=True))
@@ -162,7 +162,7 @@ async def test_500_members_sign_a_page_with_1000_versions(tmp_path: Path) -> Non
                 key=desk,
                 time=now,
                 kind="comment",
-                body=Comment(base[0], WORDS[READ], base=base, mark=READ),
+                body=Comment(base[0], MARK_TEXTS[READ], base=base, mark=READ),
                 audience=audience,
                 item=parse_cid(item),
                 extra={"signer": f"Guest {number}", "answers": [CidLink(parse_cid(asked.id))]},

@@ -144,7 +144,7 @@ async def test_a_content_comes_from_two_holders_at_once_and_is_the_same(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # On a busy machine a holder seems slow, and would lose its blocks to the other.
-    monkeypatch.setattr(Schedule, "_give_up", lambda self, now: ())
+    monkeypatch.setattr(Schedule, "_plan_handovers", lambda self, now: ())
     data = content("two holders")
     asked: set[Inside] = set()
 
@@ -170,7 +170,7 @@ async def test_a_content_comes_from_two_holders_at_once_and_is_the_same(
 async def test_a_holder_that_failed_for_a_while_is_asked_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Schedule, "_give_up", lambda self, now: ())
+    monkeypatch.setattr(Schedule, "_plan_handovers", lambda self, now: ())
     rules = Rules(per_source=1, first_window=1, most_failures=1)
     monkeypatch.setattr(download, "Schedule", partial(Schedule, rules))
     monkeypatch.setattr(download, "_REJOIN_INTERVAL_S", 0.0)

@@ -11,7 +11,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.mailbox.files import FILE_BYTES, FileKind, name_of
+from pkn_protocol.mailbox.files import MAX_FILE_BYTES, FileKind, make_file_name
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.folder import FolderPlace
 from pknd.network.mailbox.places.webdav import WebDavPlace
@@ -66,14 +66,15 @@ async def test_bad_files_stop_nothing_and_lost_ones_are_posted_again(tmp_path: P
     flipped.write_bytes(flipped.read_bytes()[::-1])
     lost.unlink()
     foreign = [
-        whole.with_name(one) for one in ("pack (conflict).pkn", *(name_of(kind, b"?") for kind in FileKind))
+        whole.with_name(one)
+        for one in ("pack (conflict).pkn", *(make_file_name(kind, b"?") for kind in FileKind))
     ]
-    for file in [*foreign, large := whole.with_name(name_of(FileKind.LETTER, b""))]:
+    for file in [*foreign, large := whole.with_name(make_file_name(FileKind.LETTER, b""))]:
         file.write_bytes(b"?")
-    os.truncate(large, FILE_BYTES + 1)
+    os.truncate(large, MAX_FILE_BYTES + 1)
     async with awake(bruno):
         assert readable(bruno) == {"Whole"}
-    (later := whole.with_name(name_of(FileKind.PACK, b"another hash"))).write_bytes(b"pkn mailbox 2\n")
+    (later := whole.with_name(make_file_name(FileKind.PACK, b"another hash"))).write_bytes(b"pkn mailbox 2\n")
     for one in (bruno, anna, anna):
         team.skip(hours=2)
         await visit(one)
@@ -232,7 +233,7 @@ async def test_an_account_that_may_only_read_goes_on_reading(tmp_path: Path) -> 
 
 async def test_a_file_above_the_limit_says_why_it_stays(tmp_path: Path) -> None:
     [anna] = await Apart(tmp_path, "Anna").found()
-    with patch("pkn_protocol.mailbox.parts.LARGEST_BYTES", 1_099_999):
+    with patch("pkn_protocol.mailbox.parts.MAX_PAYLOAD_BYTES", 1_099_999):
         async with awake(anna) as daemon:
             written = await daemon.network.deliveries.status_of_record(await publish_file(anna, 1_100_000))
             assert (

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from pkn_protocol.reach.addresses import may_keep
+from pkn_protocol.reach.addresses import may_dial_public_address
 from pknd.network.peers.address_book import AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 from pknd.storage.store.engine.migration import MIGRATIONS
@@ -81,8 +81,10 @@ def test_a_peer_names_no_address_further_inside_and_no_other_service() -> None:
         "a\n",
         "",
     ]
-    assert [host for host in good + bad if may_keep(host, 7867, named_at="203.0.113.1")] == good
-    assert not may_keep("nas.example.org", 22, named_at="203.0.113.1")
+    assert [
+        host for host in good + bad if may_dial_public_address(host, 7867, peer_host="203.0.113.1")
+    ] == good
+    assert not may_dial_public_address("nas.example.org", 22, peer_host="203.0.113.1")
 
 
 @pytest.mark.parametrize(

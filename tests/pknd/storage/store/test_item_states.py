@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import item_state
+from pkn_protocol.pages.rules import compute_item_state
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
@@ -69,10 +69,10 @@ def receive(db: sqlite3.Connection, random: Random, records: Sequence[Record], t
 
 
 def assert_as_defined(db: sqlite3.Connection, item: Cid) -> None:
-    defined, _ = item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
+    defined, _ = compute_item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
     assert state_of(db, item) == defined
     held = versions(db, item)
-    numbers = version_numbers(held, item, defined.late)
+    numbers = version_numbers(held, item, defined.late_versions)
     expected = sorted(((numbers[one.record.id], one.rowid) for one in held), reverse=True)
     assert [(number, one.rowid) for number, one in numbered_versions(db, item)] == expected
     assert count_versions(db, item) == len(held)

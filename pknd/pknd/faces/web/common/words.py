@@ -173,7 +173,7 @@ def listed(words: list[str]) -> str:
 def measures(item: ItemDetail) -> str:
     """How large or long a picture, a recording, a film or a PDF is; empty for others."""
     sides = f"{item.width} × {item.height}" if item.width and item.height else ""
-    duration = "" if item.duration_ms is None else amounts.clock(round(item.duration_ms / 1000))
+    duration = "" if item.duration_ms is None else amounts.format_duration(round(item.duration_ms / 1000))
     pages = "" if item.pages is None else amounts.count(item.pages, "page")
     return ", ".join(filter(None, (sides, duration, pages)))
 

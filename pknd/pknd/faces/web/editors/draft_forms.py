@@ -12,7 +12,7 @@ from aiohttp import web
 
 from pkn_protocol.control.drafts import Draft
 from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.live.drafts import Content
+from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.differences import Place, places
@@ -56,9 +56,9 @@ def form_of(face: Face, values: Mapping[str, str]) -> Form:
             base = read_base(values["start"])
         elif versions:
             base = Base(parse_cid(values["item"]), versions, 0, None)
-    present = Content(" ".join(values["title"].split()), typed_tags(values["tags"]), values["text"])
+    present = DraftContent(" ".join(values["title"].split()), typed_tags(values["tags"]), values["text"])
     if values["merged"] and base is not None and base.content is not None:
-        present = Content(base.content.title, base.content.tags, present.text)
+        present = DraftContent(base.content.title, base.content.tags, present.text)
     draft = PrivateDraft(
         values["draft"] if _NAME.fullmatch(values["draft"]) else fresh,
         base,
@@ -82,7 +82,7 @@ def values_in(draft: PrivateDraft) -> dict[str, str]:
 
 async def start_of(face: Face, item: ItemDetail) -> str:
     """Describe the shown text of an item for a hidden field."""
-    content = Content(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
+    content = DraftContent(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
     return base_text(await face.library.drafts.base_of(parse_cid(item.item), versions, content))
 

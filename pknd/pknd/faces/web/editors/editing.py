@@ -19,7 +19,7 @@ from pkn_protocol.control.items import (
     TextState,
 )
 from pkn_protocol.records.ids import cid_text
-from pkn_protocol.text.conflicts import MAX_WORDINGS, after_choice
+from pkn_protocol.text.conflicts import MAX_WORDINGS, resolve_conflict
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import tree_around
@@ -230,7 +230,7 @@ async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
     def chosen(item: ItemDetail) -> str | None:
         if kept not in _CHOICES or item.shown != shared.shown:
             return None
-        text = after_choice(shared.text or "", name, _CHOICES[kept])
+        text = resolve_conflict(shared.text or "", name, _CHOICES[kept])
         if text is None or item.text == shared.text:
             return text
         return with_comments_of(item.text or "", text, item.media_type)

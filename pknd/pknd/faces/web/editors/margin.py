@@ -9,7 +9,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.remarks import CommentRequest
-from pkn_protocol.text.passages import Passages, Span
+from pkn_protocol.text.passages import QuotableText, Span
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field
 from pknd.faces.web.pages.linked_texts import CommentLinks
@@ -67,9 +67,9 @@ async def _passages(request: web.Request) -> web.StreamResponse:
     quotes = {f"thread-{comment.id}": comment.quote for comment in item.comments if comment.quote}
 
     def find() -> dict[str, Span]:
-        text = Passages(field(fields, "words"))
+        text = QuotableText(field(fields, "words"))
         spans = {name: text.find(in_record(quotes[name])) for name in wanted & quotes.keys()}
-        return {name: text.without_spaces(span) for name, span in spans.items() if span}
+        return {name: text.to_compact_span(span) for name, span in spans.items() if span}
 
     return web.json_response(await asyncio.to_thread(find))
 

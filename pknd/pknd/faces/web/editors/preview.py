@@ -12,7 +12,7 @@ from markupsafe import Markup
 
 from pkn_protocol.media_types import media_type_for
 from pkn_protocol.records.paths import typed_path
-from pkn_protocol.text.conflicts import NAMED_MARK
+from pkn_protocol.text.conflicts import NAMED_MARKER
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.pending import PendingFile
 from pknd.faces.web.common.words import few
@@ -48,7 +48,7 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     item = await face.library.items.show(ref, fetch=False, timeout_s=0) if ref else None
     media_type = (item and item.media_type) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
-    is_named = media_type == "text/markdown" and values.get("merged") and NAMED_MARK.search(text)
+    is_named = media_type == "text/markdown" and values.get("merged") and NAMED_MARKER.search(text)
     marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if is_named else text
     markup = await face.renderer.text(marked, media_type, values.get("title", ""))
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))

@@ -10,7 +10,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.query import Scope
-from pkn_protocol.control.status import NEWER_RELEASE, PARTNERS_LEARN
+from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
@@ -96,7 +96,7 @@ async def warnings_of(request: web.Request) -> dict[str, Any]:
         "alerts": alerts,
         "open_defaults": defaults,
         "leads": await services.status.untold_leads(),
-        "partners_learn": PARTNERS_LEARN,
+        "partners_learn": GIVE_LEADS_WARNING,
     }
 
 

@@ -7,7 +7,7 @@ import re
 
 from markupsafe import Markup
 
-from pkn_protocol.amounts import clock
+from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.items import ItemDetail
 from pknd.faces.web.face import Face
 
@@ -37,7 +37,7 @@ async def with_players(face: Face, item: ItemDetail, text: Markup | None) -> Mar
         if not is_stored:
             # An attribute, since a quoted passage must have the same words for all readers.
             return (
-                f'<span data-length="{clock(round(length / 1000))}"></span>{player[0]}'
+                f'<span data-length="{format_duration(round(length / 1000))}"></span>{player[0]}'
                 if length
                 else player[0]
             )

@@ -116,7 +116,7 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
         written = await face.library.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings
     # The form has said who reads the comment.
-    return name, tuple(one for one in warnings if not NoticeCode.PASSED_ON.marks(one))
+    return name, tuple(one for one in warnings if not NoticeCode.PASSED_ON.matches(one))
 
 
 async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:

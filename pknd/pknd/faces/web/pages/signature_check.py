@@ -8,8 +8,8 @@ from aiohttp import web
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, READ, tally
-from pkn_protocol.sign_offs.file_kinds import START_BYTES, is_proof, is_table
-from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, Proven, check_proof
+from pkn_protocol.sign_offs.file_kinds import HEADER_BYTES, is_proof_file, is_readers_table
+from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, CheckedProof, check_proof
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.large_files import sent_file
 from pknd.faces.web.face import FACE, Face
@@ -40,16 +40,16 @@ async def _show(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _check(request: web.Request) -> Proven:
+async def _check(request: web.Request) -> CheckedProof:
     chunks, size = [], 0
     async for chunk in await sent_file(request):
         chunks.append(chunk)
         if (size := size + len(chunk)) > MAX_FILE_BYTES:
             raise DomainError("bad-signatures", "the file is larger than any file of signatures")
     data = await asyncio.to_thread(b"".join, chunks)
-    if not is_proof(start := data[:START_BYTES]):
+    if not is_proof_file(start := data[:HEADER_BYTES]):
         table = "this is the table of who has read it, and has no signatures to check"
-        message = table if is_table(start) else "this is no file of signatures"
+        message = table if is_readers_table(start) else "this is no file of signatures"
         raise DomainError("bad-signatures", message, "ask for the file whose name ends in .jsonl")
     try:
         return await asyncio.to_thread(check_proof, data)
@@ -72,7 +72,7 @@ async def _known_person(face: Face, key: str) -> str | None:
     return f"“{name}”, whom you trust" if person.trust is Trust.TRUSTED else None
 
 
-def _shown(proven: Proven) -> dict[str, object]:
+def _shown(proven: CheckedProof) -> dict[str, object]:
     marks = [signed.mark for signed in proven.file.marks]
     is_text = [len(content) <= _SHOWN_BYTES and b"\0" not in content for content in proven.contents]
     return {

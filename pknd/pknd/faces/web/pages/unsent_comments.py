@@ -10,7 +10,7 @@ from functools import partial
 from aiohttp import web
 from cachetools import LRUCache
 
-from pkn_protocol.live.drafts import Content
+from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.draft_forms import start_of
@@ -55,7 +55,7 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     draft = PrivateDraft(
         name,
         None,
-        Content(text=text),
+        DraftContent(text=text),
         now,
         place="/write",
         fields={"origin": origin},

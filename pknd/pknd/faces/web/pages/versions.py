@@ -13,7 +13,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import DIRECTLY, PAGE_LENGTH, EditRequest, ItemDetail
 from pkn_protocol.control.pages import Merged, MergeRequest
 from pkn_protocol.control.references import FIRST_VERSION
-from pkn_protocol.text.conflicts import after_choices, pairs_in, split_lines
+from pkn_protocol.text.conflicts import find_two_way_conflicts, resolve_conflicts, split_lines
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.paging import Paging, asked_page
 from pknd.faces.web.common.trees import tree_around
@@ -170,10 +170,12 @@ async def _join(request: web.Request) -> web.StreamResponse:
         if first.published is not None:
             return go_to(f"/items/{first.item}")
         lines = split_lines(first.text or "")
-        picked = [(pair, field(fields, f"place-{at}")) for at, (pair, _) in enumerate(pairs_in(lines))]
+        picked = [
+            (pair, field(fields, f"place-{at}")) for at, (pair, _) in enumerate(find_two_way_conflicts(lines))
+        ]
         if not len(picked) == sum(name.startswith("place-") for name in fields) == first.conflicts:
             raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
-        text = after_choices(lines, [(pair, {"one": 0, "other": 1}.get(pick)) for pair, pick in picked])
+        text = resolve_conflicts(lines, [(pair, {"one": 0, "other": 1}.get(pick)) for pair, pick in picked])
     merged = await face.library.editing.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
     if merged.published is not None:
         return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
@@ -186,7 +188,7 @@ async def _ask(
 ) -> web.StreamResponse:
     """Let the user settle conflicts: by a choice in each place, or in the editor."""
     face, lines = request.app[FACE], split_lines(merged.text or "")
-    if in_editor or len(pairs := pairs_in(lines)) != merged.conflicts:
+    if in_editor or len(pairs := find_two_way_conflicts(lines)) != merged.conflicts:
         values = BLANK | {"text": merged.text or "", "merged": " ".join(merged.merged)}
         context = await opened(request, values, detail, values["merged"])
         return face.render(request, "join.html", **context, **await context_of(face, detail))

@@ -113,7 +113,7 @@ async def _remove(request: web.Request) -> web.StreamResponse:
         plan=plan,
         warnings=[_reworded(warning) for warning in plan.warnings] if plan else [],
         trouble=trouble,
-        is_early=trouble is not None and NoticeCode.NOT_CAUGHT_UP.marks(trouble.hint),
+        is_early=trouble is not None and NoticeCode.NOT_CAUGHT_UP.matches(trouble.hint),
         has_secret=await face.library.identity.secret_on_disk(),
     )
 
@@ -131,4 +131,4 @@ def _removal(typed: Mapping[str, str]) -> RemoveDeviceRequest:
 
 
 def _reworded(warning: str) -> tuple[str, str]:
-    return next((words for code, words in _WARNINGS.items() if code.marks(warning)), (warning, ""))
+    return next((words for code, words in _WARNINGS.items() if code.matches(warning)), (warning, ""))

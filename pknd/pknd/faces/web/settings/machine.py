@@ -13,7 +13,7 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_protocol.control.status import GIVE_LEADS, PARTNERS_LEARN, SettingSource
+from pkn_protocol.control.status import GIVE_LEADS, GIVE_LEADS_WARNING, SettingSource
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import opening
@@ -85,7 +85,7 @@ async def _show(
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
-        partners_learn=PARTNERS_LEARN,
+        partners_learn=GIVE_LEADS_WARNING,
         unreached=peers.unreached,
         firewall=await asyncio.to_thread(_firewall_advice, peers),
         undelivered=await services.network.deliveries.undelivered(),

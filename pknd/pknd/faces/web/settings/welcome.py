@@ -14,8 +14,14 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JoinRequest
 from pkn_protocol.invitations.invitation import Kind
-from pkn_protocol.invitations.message import INVITER, MAX_FILE_BYTES, TEAM, decode_file, read_claim
-from pkn_protocol.invitations.text import is_personal
+from pkn_protocol.invitations.message import (
+    INVITER_LABEL,
+    MAX_FILE_BYTES,
+    TEAM_LABEL,
+    decode_file,
+    read_message_field,
+)
+from pkn_protocol.invitations.text import is_friend_invitation
 from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
@@ -60,7 +66,11 @@ async def _offer(request: web.Request) -> web.StreamResponse:
         is_team = face.network.joins.check_invitation(text).kind is Kind.CIRCLE
     except DomainError as error:
         return _form(request, "join", typed, trouble=error)
-    offer = {"is_team": is_team, "team": read_claim(text, TEAM), "inviter": read_claim(text, INVITER)}
+    offer = {
+        "is_team": is_team,
+        "team": read_message_field(text, TEAM_LABEL),
+        "inviter": read_message_field(text, INVITER_LABEL),
+    }
     return _form(request, "join", typed | {"link": text}, offer=offer)
 
 
@@ -102,7 +112,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
             typed["link"] = decode_file(await asyncio.to_thread(file.read, MAX_FILE_BYTES))
     link = typed.get("link", "")
     way = "join" if link or request.path == "/join" else "team" if "team" in typed else "notes"
-    shown = await preview(request, "/connect", {"address": link}) if is_personal(link) else None
+    shown = await preview(request, "/connect", {"address": link}) if is_friend_invitation(link) else None
     try:
         address, warnings = await _take_way(face, way if shown is None else "notes", typed)
     except DomainError as error:

@@ -13,8 +13,8 @@ from markupsafe import Markup
 from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
-from pkn_protocol.invitations.message import Message, write_message
-from pkn_protocol.invitations.text import is_personal, read_invitation
+from pkn_protocol.invitations.message import InvitationMessage, write_message
+from pkn_protocol.invitations.text import is_friend_invitation, read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import moment
 from pknd.faces.web.face import FACE, field, go_to
@@ -51,7 +51,9 @@ async def _after_preview(request: web.Request) -> web.StreamResponse:
     """Make or accept an invitation. A personal one waits for the user's choice about their earlier notes."""
     face, act = request.app[FACE], _invite if request.path == "/invitations" else _connect
     fields = await face.form(request)
-    makes_friend = not field(fields, "circle") if act is _invite else is_personal(field(fields, "address"))
+    makes_friend = (
+        not field(fields, "circle") if act is _invite else is_friend_invitation(field(fields, "address"))
+    )
     if makes_friend and (shown := await preview(request, request.path, fields)) is not None:
         return shown
     if not field(fields, "private"):
@@ -70,7 +72,7 @@ async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.Stream
     return go_to(f"/invitations/{made.number}")
 
 
-async def _find(request: web.Request) -> tuple[Invitation, Message]:
+async def _find(request: web.Request) -> tuple[Invitation, InvitationMessage]:
     services, number = request.app[FACE].services, int(request.match_info["number"])
     known = (await services.network.invitations.list_invitations()).invitations
     found = next((one for one in known if one.number == number), None)

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from pkn_protocol.search.query import Query
-from pkn_protocol.text.accents import Respelling, respellings
+from pkn_protocol.text.accents import Respelling, accented_spellings
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.normal import without_accents
 from pknd.finding.search.matching.dictionary import has_exact_form
@@ -22,7 +22,7 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
         if term.is_stop_word or term.stems == term.local:
             continue
         plain = without_accents(term.word)
-        candidates = respellings(plain, langs)
+        candidates = accented_spellings(plain, langs)
         if index is not None:
             candidates = [
                 spelling
@@ -43,7 +43,7 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
 
 def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexReader) -> set[int]:
     """Return the further stems of words from the word lists, which have lost their accents."""
-    candidates = [spelling for word in words for spelling in respellings(word, langs)]
+    candidates = [spelling for word in words for spelling in accented_spellings(word, langs)]
     indexed = index.held(spelling.stem for spelling in candidates)
     return {
         spelling.stem

@@ -13,21 +13,21 @@ from pkn_protocol.number_sets import are_among
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.experts import (
-    BY_MEANING,
-    BY_WORDS,
+    MEANING_THRESHOLD,
     MIN_RELEVANCE,
     MIN_SHARED_WORDS,
     SUGGESTION_LANGUAGE,
+    WORD_THRESHOLD,
     Threshold,
-    covering_notes,
-    near_best,
+    find_covering_notes,
     score_by_meaning,
     score_by_words,
+    take_near_best,
 )
 from pkn_protocol.search.names import Name, best_name
-from pkn_protocol.search.query import BadQuery, Query, parse_query, with_straight_quotes
+from pkn_protocol.search.query import BadQuery, Query, parse_query, straighten_quotes
 from pkn_protocol.search.rank import Rank
-from pkn_protocol.search.scoring import Statistics, believed_mean
+from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pknd.finding.search.matching.accents import with_accent_variants
 from pknd.finding.search.matching.answering import is_solved, shows_knowledge
 from pknd.finding.search.matching.local import LocalHit, filter_documents
@@ -98,13 +98,13 @@ def find_answering_notes(
             for note, score in _items_with_min_score(db, scores, threshold.score, filters)
             if threshold_for(note) is threshold and shows_knowledge(note.record) and is_eligible(note)
         )
-        return near_best(notes, threshold.share_of_best)
+        return take_near_best(notes, threshold.share_of_best)
 
     def threshold_for(note: StoredRecord) -> Threshold:
         is_english = analysed_as(body_of(note.record)) == SUGGESTION_LANGUAGE
-        return BY_MEANING if is_english and note.rowid in cosines else BY_WORDS
+        return MEANING_THRESHOLD if is_english and note.rowid in cosines else WORD_THRESHOLD
 
-    return [*suggest_notes(by_meaning, BY_MEANING), *suggest_notes(by_words, BY_WORDS)]
+    return [*suggest_notes(by_meaning, MEANING_THRESHOLD), *suggest_notes(by_words, WORD_THRESHOLD)]
 
 
 def find_similar_solved(
@@ -117,7 +117,7 @@ def find_similar_solved(
     docs_by_term = [
         np.intersect1d(index.documents(term.stems), parsed.question_docs) for term in parsed.query.terms
     ]
-    covering = covering_notes(parsed.statistics.weights(), docs_by_term)
+    covering = find_covering_notes(parsed.statistics.weights(), docs_by_term)
     if not covering:
         return []
     scores = Matches(db, parsed.query, parsed.statistics, index).scores_of(covering)
@@ -135,7 +135,7 @@ def _parse_question(
     # The language of a short question is often guessed wrongly.
     langs = {lang, *index.languages()}
     try:
-        query = parse_query(with_straight_quotes(title).translate(_OPERATORS_TO_SPACES), langs)
+        query = parse_query(straighten_quotes(title).translate(_OPERATORS_TO_SPACES), langs)
     except BadQuery:
         return None
     query = with_accent_variants(query, langs, index)
@@ -149,7 +149,9 @@ def _parse_question(
     note_count = totals.documents - len(question_docs)
     length = totals.documents * totals.mean_length - sum(lengths[doc] for doc in question_docs.tolist())
     statistics = Statistics(
-        note_count, believed_mean(note_count, length / max(note_count, 1)), tuple(map(len, docs_by_term))
+        note_count,
+        corrected_mean_length(note_count, length / max(note_count, 1)),
+        tuple(map(len, docs_by_term)),
     )
     return _ParsedQuestion(query, statistics, docs_by_term, question_docs)
 
@@ -173,7 +175,7 @@ def _scores_by_words(
             if best_name(term.stems, names) not in (None, Name.TAG)
         )
         scores[doc] = score_by_words(relevances[doc], in_title / sum(weights))
-    return {doc: score for doc, score in scores.items() if score >= BY_WORDS.score}
+    return {doc: score for doc, score in scores.items() if score >= WORD_THRESHOLD.score}
 
 
 def _items_with_min_score(

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.verdicts import SOLVED
-from pkn_protocol.pages.rules import ATTACHED
+from pkn_protocol.pages.rules import ATTACHED_FIELD
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.records.referrals import is_enclosure, is_kept
+from pkn_protocol.records.referrals import is_enclosure, is_kept_note
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
@@ -16,14 +16,18 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 def is_enclosed(record: Record) -> bool:
     """Tell whether an item is an enclosure, or a picture within any note for one person."""
-    if ATTACHED in record.extra and only_member(record.audience or "") and isinstance(record.body, Item):
+    if (
+        ATTACHED_FIELD in record.extra
+        and only_member(record.audience or "")
+        and isinstance(record.body, Item)
+    ):
         return record.body.payload is not None and record.body.payload.type.startswith("image/")
     return is_enclosure(record)
 
 
 def shows_knowledge(record: Record) -> bool:
     """Tell whether an item counts for its author. An enclosure or kept note may be another person's."""
-    return record.kind != "question" and not is_enclosed(record) and not is_kept(record)
+    return record.kind != "question" and not is_enclosed(record) and not is_kept_note(record)
 
 
 def is_solved(db: sqlite3.Connection, stored: StoredRecord, view: PeopleView) -> bool:

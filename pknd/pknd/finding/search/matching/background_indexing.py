@@ -13,7 +13,7 @@ from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.records.quotes import own_words
+from pkn_protocol.records.quotes import text_without_quote
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
@@ -68,7 +68,7 @@ def analyse_pending_comments(db: sqlite3.Connection) -> list[AnalysedComment]:
         if stored is None or not isinstance(stored.record.body, Comment):
             continue
         parent_body = version.record.body if (version := current_version(db, stored.record.item_id)) else None
-        text = mark_note(own_words(stored.record.body), stored.record.body.mark)
+        text = mark_note(text_without_quote(stored.record.body), stored.record.body.mark)
         terms = comment_terms(text, parent_body if isinstance(parent_body, Item) else None)
         classes = dict.fromkeys(terms.stems, 0)
         public = stored.scope == PUBLIC_SCOPE

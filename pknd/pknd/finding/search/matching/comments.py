@@ -20,7 +20,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
-from pkn_protocol.records.quotes import own_words
+from pkn_protocol.records.quotes import text_without_quote
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.comments import language_of_comments, may_bring_up
 from pkn_protocol.search.passages import best_passage
@@ -106,7 +106,7 @@ def merge_comment_matches(
         if head is None or (comment := _load_if_matching(db, best, query)) is None:
             continue
         body, lang = cast(Comment, comment.record.body), analysed_as(body_of(head.record))
-        if not reasons.text_has_word(mark_note(own_words(body), body.mark), lang):
+        if not reasons.text_has_word(mark_note(text_without_quote(body), body.mark), lang):
             continue
         existing_hit = by_id.get(head.record.id)
         if existing_hit is not None:
@@ -207,7 +207,7 @@ def _load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Quer
     stored = get_row(db, scored.rowid)
     if stored is None or not isinstance(stored.record.body, Comment):
         return None
-    text = own_words(stored.record.body)
+    text = text_without_quote(stored.record.body)
     matches = has_phrases(text, query.phrases) and not has_any_phrase(text, query.excluded_phrases)
     return stored if matches else None
 

@@ -9,7 +9,7 @@ from itertools import islice
 
 from pkn_protocol.search.names import MAX_QUERY_WORDS
 from pkn_protocol.search.query import Query, stop_languages
-from pkn_protocol.text.inflection import spelt_stems, word_stems
+from pkn_protocol.text.inflection import unhashed_stems, word_stems
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.vocabulary import listed_form
 from pknd.base.memo import Memo, Slot
@@ -45,7 +45,7 @@ class CompoundFinder:
     ) -> Query | None:
         """Let a query's words match their compounds too. Return None if that could add no result."""
         compounding_langs = _COMPOUNDING_LANGUAGES.intersection(map(primary, langs))
-        if not (compounding_langs and query.telling and query.unquoted):
+        if not (compounding_langs and query.content_terms and query.unquoted):
             return None
         terms = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
         # A word of many texts weighs too little, and a long question has other words.
@@ -53,7 +53,7 @@ class CompoundFinder:
         terms = [term for term in terms if max(map(len, map(index.list_of, term.stems))) < max_frequency][
             :MAX_QUERY_WORDS
         ]
-        if not terms or len(index.with_all(term.stems for term in query.telling)) >= limit:
+        if not terms or len(index.with_all(term.stems for term in query.content_terms)) >= limit:
             return None
         word_list, widened_query = index.own_words() or self._long_words(db), query
         for term in terms:
@@ -73,7 +73,7 @@ class CompoundFinder:
 
 
 def _find_compounds(word_list: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
-    stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _MIN_STEM_CHARS}
+    stems = {stem for lang in langs for stem in unhashed_stems(word, lang) if len(stem) >= _MIN_STEM_CHARS}
     parts = {*stems, listed_form(word)} if len(word) >= _MIN_PART_CHARS else set()
     remainders: dict[str, str] = {}
     for part in parts:
@@ -109,7 +109,7 @@ def find_compound_hits(
     limit: int,
 ) -> dict[int, LocalHit]:
     """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
-    whole_word_docs = set(index.with_all(term.stems for term in query.telling))
+    whole_word_docs = set(index.with_all(term.stems for term in query.content_terms))
     compound_docs = set(index.documents(widened_query.stems - query.stems).tolist()) - whole_word_docs
     if not (
         compound_docs := compound_docs.difference(

@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query, excluded_parts, wanted_text
 from pkn_protocol.text.asked import plain_words
-from pkn_protocol.text.passage_index import PassageIndex, Starts
+from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pknd.finding.search.matching.texts import PartialText, TextLoader, load_full_text
 from pknd.formats.capture.syntax.marks import markup_reader
@@ -97,7 +97,7 @@ def split_paragraphs(text: str) -> list[str]:
 
 
 def find_passages(
-    pattern: ExactPattern, item: Item, passages: PassageIndex, starts: Starts, text: str
+    pattern: ExactPattern, item: Item, passages: PassageIndex, starts: PassageStarts, text: str
 ) -> tuple[int, int] | None:
     """Return the first and the last passage of the first place with a phrase or code."""
     for first, last in passages.find(pattern.hashes, starts) if pattern.hashes else ():
@@ -107,7 +107,7 @@ def find_passages(
     return None
 
 
-def is_indexed_text(text: str, starts: Starts) -> bool:
+def is_indexed_text(text: str, starts: PassageStarts) -> bool:
     """Tell whether the index has read this text. An import may have read it without its byte order mark."""
     length: int = starts.chars.item(-1)
     return len(text) == length or (

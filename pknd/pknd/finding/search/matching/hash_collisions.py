@@ -10,7 +10,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.analysis import UNSPACED
 from pkn_protocol.text.forms import umlauts
-from pkn_protocol.text.inflection import spelt_stems
+from pkn_protocol.text.inflection import unhashed_stems
 from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.whole import tokens_with, written_forms
 from pknd.finding.search.matching.exact_matches import (
@@ -41,7 +41,7 @@ class CollisionCheck:
 
     def __init__(self, query: Query) -> None:
         self._query = query
-        self._words = {term.word for term in query.telling or query.terms}
+        self._words = {term.word for term in query.content_terms or query.terms}
         self._roots: dict[str, set[str]] = {}
         self._stems: dict[str, set[str]] = {}
         self._false_matches = 0
@@ -93,10 +93,10 @@ class CollisionCheck:
                 stem
                 for word in self._word_forms
                 for stem_lang in langs
-                for stem in spelt_stems(word, stem_lang)
+                for stem in unhashed_stems(word, stem_lang)
             }
         return any(
-            not self._stems[lang].isdisjoint(spelt_stems(word, lang))
+            not self._stems[lang].isdisjoint(unhashed_stems(word, lang))
             for token in tokens_with(set(text.split()), lang, self._query.stems)
             for word in written_forms(token)
         )
@@ -104,19 +104,19 @@ class CollisionCheck:
     @cached_property
     def _word_forms(self) -> set[str]:
         query = self._query
-        tokens = {*query.text.split(), *query.other_words, *(term.word for term in query.terms)}
+        tokens = {*query.text.split(), *query.expansion_words, *(term.word for term in query.terms)}
         words = {word for token in tokens for word in written_forms(token)}
         return words.union(*map(umlauts, words))
 
     def _word_roots(self, lang: str) -> set[str]:
         """Return letters that nearly all forms of the words have: `boundar` of boundary and boundaries."""
         if lang not in self._roots:
-            words = self._words.union(self._query.other_words[:_MAX_OTHER_ROOTS])
+            words = self._words.union(self._query.expansion_words[:_MAX_OTHER_ROOTS])
             stems = (
                 stem.removesuffix("i")
                 for word in words
                 for stem_lang in {lang, "en"}
-                for stem in spelt_stems(word, stem_lang)
+                for stem in unhashed_stems(word, stem_lang)
             )
             pairs = (
                 word[at : at + 2] for word in filter(UNSPACED.match, words) for at in range(len(word) - 1)

@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.names import MAX_QUERY_WORDS
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
-from pkn_protocol.search.scoring import Statistics, believed_mean
+from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
@@ -115,7 +115,7 @@ def _compute_statistics(
         for position in positions:
             frequencies[position] = totals.documents
     return Statistics(
-        totals.documents, believed_mean(totals.documents, totals.mean_length), tuple(frequencies)
+        totals.documents, corrected_mean_length(totals.documents, totals.mean_length), tuple(frequencies)
     )
 
 

@@ -6,7 +6,7 @@ import re
 import sqlite3
 from collections.abc import Sequence
 
-from pkn_protocol.file_formats import WRITTEN
+from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pknd.finding.search.matching.local import LocalHit
@@ -23,7 +23,9 @@ def drop_original_files(
     file_names = {
         hit.stored.record.item_id: name
         for hit in hits
-        if (name := body_of(hit.stored.record).name or "").lower().endswith((*WRITTEN, ".html", ".htm"))
+        if (name := body_of(hit.stored.record).name or "")
+        .lower()
+        .endswith((*WORD_PROCESSOR_SUFFIXES, ".html", ".htm"))
     }
     originals: set[Cid] = set()
     for hit in hits if file_names else ():

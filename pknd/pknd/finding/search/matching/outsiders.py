@@ -8,7 +8,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import Rank, Weights, as_passer_by, as_supplied
+from pkn_protocol.search.rank import Rank, Weights, rank_as_passer_by, rank_by_supplier
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord, is_introduced, items_by_author
@@ -35,11 +35,11 @@ class OutsiderRanker:
         if supplier is not None and supplier in view.steps:
             return self.rank_by_supplier(rank, supplier)
         is_known = record.author in view.known or is_introduced(self.db, stored.rowid)
-        return rank if is_known else as_passer_by(rank, self.weights)
+        return rank if is_known else rank_as_passer_by(rank, self.weights)
 
     def rank_by_supplier(self, rank: Rank, supplier: AuthorId) -> Rank:
         steps = self.view.steps[supplier]
-        return as_supplied(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
+        return rank_by_supplier(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
 
     def strangers(self) -> tuple[AuthorId, ...]:
         strangers = items_by_author(self.db).keys() - self.view.known

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pkn_protocol.control.query import Suggestion
 from pkn_protocol.number_sets import are_among
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.names import title_key
+from pkn_protocol.search.names import hash_title
 from pkn_protocol.search.query import Query, parse_query, stop_languages
 from pkn_protocol.search.spelling import stems_of_typo_variants, written_with
 from pkn_protocol.text.languages import guess_language, primary
@@ -200,9 +200,9 @@ def parse_and_expand(
         return stems_of_words(found, langs) | accented_stems(found, langs, index)
 
     query = parse_query(query_text, langs, complete)
-    query = replace(query, other_words=tuple(chain(*completions.values())))
+    query = replace(query, expansion_words=tuple(chain(*completions.values())))
     query = add_joined_spellings(index, with_accent_variants(query, langs, index), langs)
-    index.look_up((*query.keys, name_of(title_key(query_text))))
+    index.look_up((*query.keys, name_of(hash_title(query_text))))
     unknown = unknown_words(query, index)
     split_compounds = find_split_compounds(db, index, query, langs, unknown[:MAX_CORRECTED_WORDS], text_of)
     unknown = [word for word in unknown if all(word != compound.word for compound in split_compounds)]

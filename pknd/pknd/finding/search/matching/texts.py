@@ -10,10 +10,10 @@ from functools import partial
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.recognised import SPEECH, Recognised, kind_of
+from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.text.passage_index import without_heading
+from pkn_protocol.text.passage_index import without_title_heading
 from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
@@ -87,7 +87,9 @@ class ItemTextReader:
         text = read_text(db, self._files, stored, most=max_bytes)
         if isinstance(item, Item) and has_page(stored.record):
             web_page = None if self._for_peers else web_page_text(db, stored.record)
-            combined = f"{text or ''}\n\n{without_heading(web_page or item.excerpt, item.title)}".strip()
+            combined = (
+                f"{text or ''}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
+            )
             return PartialText(combined) if web_page is None else combined
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
@@ -105,17 +107,17 @@ class ItemTextReader:
         return prefix
 
 
-def _recognised_text(db: sqlite3.Connection, stored: StoredRecord, recognised: Recognised) -> str:
-    if (kind := kind_of(stored.record)) == SPEECH:
+def _recognised_text(db: sqlite3.Connection, stored: StoredRecord, recognised: RecognisedText) -> str:
+    if (kind := recognition_kind_of(stored.record)) == SPEECH:
         return transcript_of([Paragraph(*paragraph) for paragraph in recognised.paragraphs])
     if extracted := document_text(db, stored.rowid):
-        return recognised.joined(kind, extracted.text)
-    return (ScannedPages if counted_sketch(body_of(stored.record)) else str)(recognised.joined(kind))
+        return recognised.to_text(kind, extracted.text)
+    return (ScannedPages if counted_sketch(body_of(stored.record)) else str)(recognised.to_text(kind))
 
 
 def indexed_item(db: sqlite3.Connection, stored: StoredRecord) -> Item:
     """Return an item in the language of its index entries. A recording has that of its recognised words."""
-    if (item := body_of(stored.record)).lang is not None or kind_of(stored.record) is None:
+    if (item := body_of(stored.record)).lang is not None or recognition_kind_of(stored.record) is None:
         return item
     row = db.execute("SELECT lang FROM document WHERE doc = ?", (stored.rowid,)).fetchone()
     return replace(item, lang=row[0]) if row and row[0] else item

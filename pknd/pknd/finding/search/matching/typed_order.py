@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.search.names import naming_terms, title_key, title_word_key
-from pkn_protocol.search.phrases import folded
+from pkn_protocol.search.names import hash_title, hash_title_word, naming_terms
+from pkn_protocol.search.phrases import fold_words
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.asked import plain_words
@@ -52,7 +52,7 @@ class WordOrderBooster:
         if not pattern.hashes:
             return 0.0
         if pattern.hashes in word_hashes(item.title) and pattern.occurs_in(item.title):
-            if folded(plain_words(item.title)) == folded(pattern.words):
+            if fold_words(plain_words(item.title)) == fold_words(pattern.words):
                 return _WHOLE_TITLE_BOOST * self._weight
             if self._order_matters or self._only_stop_words:
                 return _IN_TITLE_BOOST * self._weight
@@ -104,10 +104,10 @@ class WordOrderBooster:
         return boosted
 
     def _title_candidates(self, index: IndexReader) -> Iterator[set[int]]:
-        yield set(index.named(title_key(self._query.text)))
+        yield set(index.named(hash_title(self._query.text)))
         if self._only_stop_words:
             yield set.intersection(
-                *(set(index.named(title_word_key(word))) for word in set(self._query.words))
+                *(set(index.named(hash_title_word(word))) for word in set(self._query.words))
             )
 
     def _word_order_candidates(

@@ -10,14 +10,14 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pkn_protocol.file_formats import PAGE_NAMES
+from pkn_protocol.file_formats import PAGE_LABEL_BY_SUFFIX
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.limits import TEXT_BYTES
 from pkn_protocol.records.model import Item, Payload, Record
-from pkn_protocol.records.recognised import NO_WORDS, Recognised, kind_of
+from pkn_protocol.records.recognised import NO_RECOGNISED_TEXT, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import analysed_as, counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import indexed_text, item_stems, terms_of, without_sketch
+from pkn_protocol.search.documents import build_indexed_text, item_stems, terms_of, without_sketch
 from pkn_protocol.text.indexed import IndexedText
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import Sketch
@@ -66,7 +66,7 @@ class PendingDocument:
     extracted: DocumentText | None = None
     outdated: bool = False
     earlier_extraction: DocumentText | None = None
-    recognised: Recognised = NO_WORDS
+    recognised: RecognisedText = NO_RECOGNISED_TEXT
 
     @property
     def file_to_extract(self) -> Payload | None:
@@ -140,7 +140,7 @@ def _load_batch(
             kind
             and earlier_extraction
             and earlier_extraction.problem is None
-            and kind.suffixes[0] not in PAGE_NAMES
+            and kind.suffixes[0] not in PAGE_LABEL_BY_SUFFIX
         )
         # Each further part of a long scan must not extract the file again.
         if (recognised := recognised_in(db, stored.record)).parts and (scan := document_text(db, doc)):
@@ -169,7 +169,7 @@ def _load_batch(
     return documents
 
 
-def _with_language(record: Record, recognised: Recognised) -> Record:
+def _with_language(record: Record, recognised: RecognisedText) -> Record:
     """Give a file that states no language that of its recognised words."""
     if not recognised.parts or (item := body_of(record)).lang is not None:
         return record
@@ -213,12 +213,12 @@ def _analyse(document: PendingDocument) -> tuple[IndexedText | None, list[int] |
     item = document.record.body
     source = (document.extracted.text if document.extracted else None) or document.text
     if document.recognised.parts:
-        source = document.recognised.joined(kind_of(document.record), source or "")
+        source = document.recognised.to_text(recognition_kind_of(document.record), source or "")
     if source is None or not isinstance(item, Item) or item.payload is None:
         return None, None
     visible_text = seen_text(source, item.payload.type)
     stems = item_stems(item, visible_text)
-    text = indexed_text(item, visible_text, stems, markup_reader(item.payload.type))
+    text = build_indexed_text(item, visible_text, stems, markup_reader(item.payload.type))
     if document.text is None or document.is_fully_indexed or item.lang is None:
         return text, None
     return text, (stems if visible_text == document.text else item_stems(item, document.text)).analysed

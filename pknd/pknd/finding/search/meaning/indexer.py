@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
-from pkn_protocol.text.passage_index import without_heading
+from pkn_protocol.text.passage_index import without_title_heading
 from pkn_protocol.values import dataclass, value_class
 from pknd.finding.search.matching.texts import ItemTextReader
 from pknd.finding.search.meaning.model import Model
@@ -154,7 +154,9 @@ def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_
 
 
 def _text_of(db: sqlite3.Connection, store: Store, stored: StoredRecord, item: Item) -> str:
-    return without_heading(ItemTextReader(store.files).read_text(db, stored) or "", item.title)[:READ_CHARS]
+    return without_title_heading(ItemTextReader(store.files).read_text(db, stored) or "", item.title)[
+        :READ_CHARS
+    ]
 
 
 def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, width: int) -> None:

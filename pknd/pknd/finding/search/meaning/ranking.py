@@ -22,7 +22,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.text.passage_index import without_heading
+from pkn_protocol.text.passage_index import without_title_heading
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.finding.search.matching.texts import TextLoader
@@ -202,7 +202,7 @@ class QueryEmbedding:
         item, starts = stored.record.body, self._offsets_to_best_sentence(db, stored.rowid)
         if not starts or not isinstance(item, Item) or (text := text_of(db, stored)) is None:
             return keyword_passage
-        passage = passage_at(without_heading(text, item.title), starts, item, query)
+        passage = passage_at(without_title_heading(text, item.title), starts, item, query)
         return (
             keyword_passage
             if passage is None

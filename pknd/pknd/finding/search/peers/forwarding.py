@@ -11,7 +11,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pkn_protocol.search.documents import text_score
-from pkn_protocol.search.scoring import claimed_score
+from pkn_protocol.search.scoring import relevance_to_score
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
 from pknd.finding.search.peers.peer_query import PeerHit, build_answer_hit, query_of, seen_hash
 from pknd.finding.search.peers.recent_hits import HitSource, RecentHits, add_hit_sources
@@ -138,7 +138,9 @@ def _score_hits(
         if hit.record.audience is None and hit.record.id not in obsolete_ids:
             claim = hit.detail
             score = (
-                claimed_score(claim.relevance, weight) if claim else text_score(hit.record, query, statistics)
+                relevance_to_score(claim.relevance, weight)
+                if claim
+                else text_score(hit.record, query, statistics)
             )
             scored_hits += [] if score is None else [(hit, score)]
     return sorted(scored_hits, key=lambda pair: (pair[0].confirmed, pair[1]))

@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.rank import Rank
-from pkn_protocol.search.scoring import claimed_score
+from pkn_protocol.search.scoring import relevance_to_score
 from pkn_protocol.text.sketch import Sketch
 from pknd.finding.search.matching.exact_matches import check_phrases
 from pknd.finding.search.matching.full_texts import load_term_vector
@@ -176,7 +176,7 @@ class _Scorer:
             return None
         text_of = state.text_of if stored.rowid else no_text
         score = (
-            claimed_score(claim.relevance, state.sent_terms_weight())
+            relevance_to_score(claim.relevance, state.sent_terms_weight())
             if claim
             else self._local_score(stored, text_of)
         )

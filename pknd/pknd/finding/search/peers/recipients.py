@@ -70,7 +70,7 @@ class Recipients:
                 rtt_ms=connection.rtt_ms,
                 silences=int(not fan_out.is_worth_waiting_for(connection)),
                 confirms=author in confirming_authors,
-                beyond=self._knows_others(connection),
+                knows_others=self._knows_others(connection),
                 colleague=author in self._view.companions,
             )
             for device, connection in self.peers.items()

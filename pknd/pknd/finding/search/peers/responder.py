@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.search.query import BadQuery, has_phrase, received_text
-from pkn_protocol.search.scoring import claimed_score, relevance_of
+from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
+from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory, matching_passages
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.peers.forwarding import Forwarder
@@ -94,7 +94,7 @@ def _may_include_leads(view: PeopleView, asker: AuthorId, ask: m.Ask) -> bool:
     """Tell whether a query is answered from the summaries of leads too. These have no order of words."""
     if asker not in view.neighbours or ask.public or ask.phrases or ask.excluded_phrases:
         return False
-    return not has_phrase(received_text(query_of(ask)[0]))
+    return not has_phrase(rebuild_query_text(query_of(ask)[0]))
 
 
 def _build_second_part(
@@ -123,7 +123,7 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
     """Find the hits for a peer's query."""
     filters = Filter(ask.tags, ask.author, ask.kind, ask.since, None, now, authors_tags=True)
     filters = replace(filters, dated_from=ask.dated_from, dated_until=ask.dated_until)
-    limit, query_text = min(ask.limit, _MAX_ANSWER_HITS), received_text(query_of(ask)[0])
+    limit, query_text = min(ask.limit, _MAX_ANSWER_HITS), rebuild_query_text(query_of(ask)[0])
     try:
         parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
     except BadQuery:
@@ -150,12 +150,14 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
         cid = hit.stored.record.id
         passage = passages.get(cid)
         detail = m.HitDetail(
-            relevance_of(hit.rank.score, result.statistics),
+            score_to_relevance(hit.rank.score, result.statistics),
             passage.page if passage else None,
             passage.seconds if passage else None,
             tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
         )
         # A lead's hit is compared with forwarded ones, which are on the asker's scale.
-        score = claimed_score(detail.relevance, asker_weight) if cid in lead_summary_ids else hit.text_score
+        score = (
+            relevance_to_score(detail.relevance, asker_weight) if cid in lead_summary_ids else hit.text_score
+        )
         hits.append(build_answer_hit(cid, score, passage, detail, confirmed=hit.confirmed))
     return LocalAnswer(trim_to_budget(hits, ask), ids_with_text, lead_summary_ids)

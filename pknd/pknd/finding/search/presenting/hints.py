@@ -52,7 +52,7 @@ def has_poor_results(query: Query, hits: Sequence[Hit]) -> bool:
     """
     if query.phrases or not hits or code_patterns(query):
         return not (query.phrases or hits)
-    terms = query.telling
+    terms = query.content_terms
     return len(terms) > 1 and all(2 * _count_visible_terms(terms, hit) <= len(terms) for hit in hits)
 
 

@@ -18,7 +18,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.windows import best_window
-from pkn_protocol.text.passage_index import PassageIndex, Starts, without_heading
+from pkn_protocol.text.passage_index import PassageIndex, PassageStarts, without_title_heading
 from pkn_protocol.text.term_vector import TermVector
 from pkn_protocol.text.word_hashes import word_hashes
 from pknd.finding.search.matching.exact_matches import (
@@ -51,7 +51,7 @@ class _IndexedText(NamedTuple):
     text: str
     vector: TermVector
     passages: PassageIndex
-    starts: Starts
+    starts: PassageStarts
 
 
 def select_passage(
@@ -86,7 +86,7 @@ def _select_for_batch(
 ) -> list[Passage | None]:
     # Each step runs for all items in turn, which keeps its code in the CPU's cache.
     patterns = [*map(phrase_pattern, query.phrases[:1]), *code_patterns(query)]
-    if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.telling):
+    if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.content_terms):
         patterns.insert(0, as_typed_pattern(query))
     texts = [text_of(db, stored) for stored in items]
     indexed = {
@@ -114,7 +114,7 @@ def _select_for_batch(
     for number, (stored, text) in enumerate(zip(items, texts, strict=True)):
         if number not in indexed and isinstance(item := stored.record.body, Item):
             parts[number] = TextPart(
-                excerpt_here(db, stored) if text is None else without_heading(text, item.title), item
+                excerpt_here(db, stored) if text is None else without_title_heading(text, item.title), item
             )
     passages = dict(zip(parts, plain_passages([*parts.values()], query, weights), strict=True))
     for number, (first, _) in spans.items():
@@ -144,7 +144,7 @@ def _choose_window(
     first, last = best = best_window(positions, stems, starts, query, weights)
     window_text = indexed_text.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
 
-    if all(term.word in window_text for term in query.telling):
+    if all(term.word in window_text for term in query.content_terms):
         return best
     position_list = positions.tolist()
 
@@ -153,7 +153,7 @@ def _choose_window(
             bisect_left(position_list, starts.stems.item(first)),
             bisect_left(position_list, starts.stems.item(last + 1)),
         )
-        return set(map(query.term_numbers.__getitem__, stems[begin:end]))
+        return set(map(query.term_index_by_stem.__getitem__, stems[begin:end]))
 
     terms = terms_in(*best)
     # Several words together say more than the form of one.
@@ -232,7 +232,7 @@ def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Seq
 def add_section_name(
     db: sqlite3.Connection, stored: StoredRecord, passage: Passage, text: str, item: Item
 ) -> Passage:
-    """Name the section of a passage that was cut out of the text `without_heading`."""
+    """Name the section of a passage that was cut out of the text `without_title_heading`."""
     passages = passages_of(db, stored, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage

@@ -25,7 +25,7 @@ from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import PASSER_BY, SOLVED, Rank
+from pkn_protocol.search.rank import PASSER_BY_FACTOR, SOLVED_FACTOR, Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.values import value_class
@@ -100,7 +100,7 @@ class QueryState:
 
     def add_hit(self, stored: StoredRecord, rank: Rank, passage: Passage | None, *, confirmed: bool) -> None:
         if stored.record.item_id in self.solved:
-            rank = replace(rank, solved=SOLVED)
+            rank = replace(rank, solved=SOLVED_FACTOR)
         if self.ranks.get(stored.record.id) != rank:
             self._groups = None
         self.records[stored.record.id] = stored
@@ -165,7 +165,7 @@ class QueryState:
         variant_ids = {variant.record.id for group in groups for variant, _ in group.variants}
         for hit in hits:
             rank = self.ranks[hit.record.id]
-            is_better = rank.is_passer_by and rank.score / PASSER_BY > last.score
+            is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last.score
             if is_better and hit.record.id not in variant_ids and has_all_words(hit.record, self.query):
                 return [*groups[:-1], VariantGroup(hit)]
         return groups

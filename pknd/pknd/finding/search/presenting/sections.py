@@ -6,11 +6,11 @@ import re
 from dataclasses import replace
 from urllib.parse import quote
 
-from pkn_protocol.amounts import clock
-from pkn_protocol.file_formats import PAGE_BREAK, PAGE_NAMES, document_format
+from pkn_protocol.amounts import format_duration
+from pkn_protocol.file_formats import PAGE_BREAK, PAGE_LABEL_BY_SUFFIX, document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
-from pkn_protocol.text.passage_index import Starts
+from pkn_protocol.text.passage_index import PassageStarts
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, anchor
@@ -30,7 +30,9 @@ def words_around(text: str, start: int, end: int) -> str:
     return " ".join(f"{leading_words}{after}".split()[:_MAX_TARGET_WORDS])
 
 
-def with_section(passage: Passage, text: str, item: Item, starts: Starts, passage_number: int) -> Passage:
+def with_section(
+    passage: Passage, text: str, item: Item, starts: PassageStarts, passage_number: int
+) -> Passage:
     """Add the heading above the text's passage with this number. Keep the `target` only if it leads there."""
     if isinstance(text, Transcript):
         return with_timestamp(
@@ -69,7 +71,7 @@ def with_section(passage: Passage, text: str, item: Item, starts: Starts, passag
 def with_page_number(passage: Passage, item: Item, page: int) -> Passage:
     """Place a passage on a page or slide, if the item's format has such."""
     kind = item.payload and document_format(item.payload.type, item.name)
-    name = PAGE_NAMES.get(kind.suffixes[0]) if kind else None
+    name = PAGE_LABEL_BY_SUFFIX.get(kind.suffixes[0]) if kind else None
     return replace(passage, section=f"{name} {page}", page=page) if name else passage
 
 
@@ -84,7 +86,7 @@ def first_mark_offset(passage: Passage, text: str, begin: int) -> int:
 
 def with_timestamp(passage: Passage, seconds: int) -> Passage:
     """Place a passage at a time in a recording."""
-    return Passage(passage.text, passage.start, passage.marks, clock(seconds), seconds=seconds)
+    return Passage(passage.text, passage.start, passage.marks, format_duration(seconds), seconds=seconds)
 
 
 def url_fragment(passage: Passage) -> str:

@@ -107,7 +107,7 @@ def _archive_advice(program: Program) -> str:
 
 def is_kept_private(parsed: ParsedContent) -> bool:
     """Tell whether an imported file was made private for being an archive or another program's export."""
-    return NoticeCode.UNREAD_ARCHIVE.marks(parsed.audience_reason)
+    return NoticeCode.UNREAD_ARCHIVE.matches(parsed.audience_reason)
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:

@@ -13,7 +13,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of, text_format
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
-from pkn_protocol.text.encodings import decode_other
+from pkn_protocol.text.encodings import decode_non_utf8
 from pknd.formats.capture.fields.audience import PRIVATE, readers_of
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -248,7 +248,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
 
 
 def _decoded(data: bytes) -> tuple[str, str] | None:
-    return None if has_signature(data) else decode_other(data)
+    return None if has_signature(data) else decode_non_utf8(data)
 
 
 def _hidden(parsed: ParsedContent, data: bytes) -> ParsedContent:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import yaml
 
-from pkn_protocol.text.encodings import decode_other
+from pkn_protocol.text.encodings import decode_non_utf8
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
@@ -39,7 +39,7 @@ def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool
     try:
         text = data.decode("utf-8-sig")
     except UnicodeDecodeError:
-        text = (decode_other(data) or (data.decode("utf-8-sig", "replace"), ""))[0]
+        text = (decode_non_utf8(data) or (data.decode("utf-8-sig", "replace"), ""))[0]
     return text.replace("\r\n", "\n")
 
 

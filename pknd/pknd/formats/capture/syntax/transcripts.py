@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.text.passages import UNSPACED
+from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.formats.capture.syntax.entities import unescape
 
 _PARAGRAPH_SECONDS, _MAX_PARAGRAPH_SECONDS = 20, 30
@@ -38,7 +38,7 @@ _NAMED = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
 _LABELLED = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
 """Any name that a meeting's guest may have, such as "Costa, Bruno (he/him)" or a phone number."""
 _LABELLED_SHARE = 0.8
-_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED}])\n(?=[{UNSPACED}])")
+_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED_RANGES}])\n(?=[{UNSPACED_RANGES}])")
 _NAME_WORDS = 4
 _MIN_SPEAKER_TURNS = 3
 _MAX_REPEATED_LINES = 4

@@ -12,7 +12,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from pkn_protocol import amounts
-from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WRITTEN, suffix_of, text_format
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WORD_PROCESSOR_SUFFIXES, suffix_of, text_format
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -76,7 +76,7 @@ class ConvertedPage:
 def syntax_of(path: Path) -> str | None:
     """Tell how a file can become a page; None if it cannot. Blocking."""
     suffix = suffix_of(path.name)
-    if suffix in WRITTEN:
+    if suffix in WORD_PROCESSOR_SUFFIXES:
         return DOCUMENT
     if suffix in (".mediawiki", ".wiki"):
         return "mediawiki"

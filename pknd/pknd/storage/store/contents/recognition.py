@@ -11,7 +11,7 @@ from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import SCAN, SPEECH, kind_of
+from pkn_protocol.records.recognised import SCAN, SPEECH, recognition_kind_of
 from pknd.formats.capture.files.media_types import PLAIN_BYTES, RECORDINGS
 from pknd.storage.store.index.file_uses import track_use
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_row, held_of_row
@@ -98,7 +98,7 @@ def _kind(version: Record) -> str | None:
     is_mistyped = (
         item.payload and item.payload.type == PLAIN_BYTES and suffix_of(item.name or "") in RECORDINGS
     )
-    return SPEECH if is_mistyped else kind_of(version)
+    return SPEECH if is_mistyped else recognition_kind_of(version)
 
 
 def next_file(

@@ -14,7 +14,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.search.documents import terms_of
-from pkn_protocol.search.names import title_keys
+from pkn_protocol.search.names import title_index_keys
 from pknd.storage.store.index.postings import IndexedTerms, Words, joined, postings_of
 from pknd.storage.store.index.restricted import StandIns, Subset
 from pknd.storage.store.records.lookup import decoded
@@ -102,7 +102,7 @@ def _read(db: sqlite3.Connection, seq: int, earlier: _CatalogueSnapshot | None) 
         # The index has all words of a saved web page, which only the user may read.
         if bookmark and saved_page(db, record := decoded(bookmark)):
             terms = terms_of(record, page=page_words(record))
-            names, lengths[doc] = title_keys(body_of(record)) | terms.names, terms.length
+            names, lengths[doc] = title_index_keys(body_of(record)) | terms.names, terms.length
             new.append(IndexedTerms(doc, terms.classes, terms.length, record.audience is None, names))
     if new:
         docs, postings = docs.union(terms.doc for terms in new), joined([postings, postings_of(new)])

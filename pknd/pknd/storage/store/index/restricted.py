@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.text.accents import respellings
+from pkn_protocol.text.accents import accented_spellings
 from pkn_protocol.text.inflection import word_stems
 from pknd.storage.store.index import recent, term_vectors, vocabulary
 from pknd.storage.store.index.index import IndexReader, Totals
@@ -191,7 +191,7 @@ def _present(db: sqlite3.Connection, index: IndexReader, words: Sequence[str]) -
     for start in range(0, len(words), _WORDS_AT_ONCE):
         # The listed words have lost their accents.
         stems = {
-            word: word_stems(word, langs).union(spelling.stem for spelling in respellings(word, langs))
+            word: word_stems(word, langs).union(spelling.stem for spelling in accented_spellings(word, langs))
             for word in words[start : start + _WORDS_AT_ONCE]
         }
         index.look_up(chain.from_iterable(stems.values()))

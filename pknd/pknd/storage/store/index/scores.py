@@ -21,7 +21,7 @@ from pkn_protocol.number_sets import are_among
 from pkn_protocol.search.names import MAX_QUERY_WORDS, WEIGHTS, naming_terms
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import K1, Statistics, norm_of
-from pkn_protocol.text.headings import HEADING_SHARE
+from pkn_protocol.text.headings import HEADING_WEIGHT
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.store.index.index import IndexReader, in_other_languages
@@ -148,7 +148,7 @@ class Matches:
             weights[term.stems] += weight
         for keys, weight in zip(self._query.heading_keys, statistics.weights(), strict=True):
             if not self._is_plain and any(map(self._index.list_of, keys)):
-                weights[keys] += HEADING_SHARE * weight
+                weights[keys] += HEADING_WEIGHT * weight
         gains = _gains(statistics.mean_length)
         ordered = sorted(weights.items(), key=lambda one: -one[1])
         return [

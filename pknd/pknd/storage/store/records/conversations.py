@@ -6,12 +6,12 @@ import sqlite3
 from collections.abc import Iterable
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.questions.duties import Carried, ReferralCandidate
+from pkn_protocol.questions.duties import CarriedQuestion, ReferralCandidate
 from pkn_protocol.questions.facts import Side
-from pkn_protocol.questions.state import progress_of
+from pkn_protocol.questions.state import forwarding_reports
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.referrals import SOLVED, is_kept, original_of, referral_in
+from pkn_protocol.records.referrals import SOLVED, is_kept_note, original_of, referral_in
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import BY_COLLEAGUE, BY_KNOWN, StoredRecord, decoded, get, versions
@@ -51,7 +51,7 @@ def read_side(db: sqlite3.Connection, item: Cid, also: Iterable[Record] = ()) ->
 
 def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[ReferralCandidate, ...]:
     """Read the user's items that may be referrals of a question, the oldest first."""
-    reported = [way.referral for way in progress_of(question) if way.carrier == me]
+    reported = [way.referral for way in forwarding_reports(question) if way.carrier == me]
     linking = [item for item in _linking(db, question.item, "question") if owner_of(db, item) == me]
     passages = []
     for item in dict.fromkeys((*linking, *reported)):
@@ -63,18 +63,18 @@ def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple
     return tuple(passages)
 
 
-def read_carried(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Carried:
+def read_carried(db: sqlite3.Connection, item: Cid, me: AuthorId) -> CarriedQuestion:
     """Read a question with all that its go-between's duties depend on."""
     question = read_side(db, item)
     passages = read_passages(db, question, me)
     sides = (question, *(passage.side for passage in passages))
     onward = [name for side in sides for name, post in side.posts.items() if post.comment.onward]
-    return Carried(
+    return CarriedQuestion(
         question,
         passages,
         retracted=frozenset(name for name in originals_in(sides, me) if is_retracted(db, name)),
         forbidden=frozenset(name for name in onward if _is_forbidden(db, name, me)),
-        copy_names={
+        last_copy_ids={
             Cid(bytes.fromhex(original)): Cid(name)
             for side in sides
             for original, name in COPY_NAME.of(side.item, "").members(db).items()
@@ -111,7 +111,7 @@ def kept_copies(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> li
     """List the notes that an asker has kept of an enclosure, the oldest first. Some may be in the trash."""
     items = (item for item in _linking(db, note, "note") if owner_of(db, item) == asker)
     notes = (held for item in items if not has_ended(db, item) and (held := current_version(db, item)))
-    return [held for held in notes if is_kept(held.record) and body_of(held.record).links[:1] == (note,)]
+    return [held for held in notes if is_kept_note(held.record) and body_of(held.record).links[:1] == (note,)]
 
 
 def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) -> bool:

@@ -14,7 +14,7 @@ from pkn_protocol.records.copies import KIND as COPIES
 from pkn_protocol.records.copies import read_copies
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.referrals import status_of
 from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
@@ -64,7 +64,7 @@ def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) 
             (row, record.by, DEVICE.key, OWNER.key, record.author)
             for row, record in records
             if record.audience not in (None, "private") and (record.is_item or record.kind in _WITHOUT_HEAD)
-            if not is_part(record) and status_of(record) is None
+            if not is_recognised_part(record) and status_of(record) is None
         ],
     )
 

@@ -14,7 +14,7 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
@@ -95,7 +95,11 @@ def drop_against(db: sqlite3.Connection, record: Record) -> Cid | None:
     if not drops and record.audience is not None and is_deleted_by_end(record):
         endings = (drop.record for drop in drops_of(db, record.item_id) if drop.ended)
         drops = [drop for drop in endings if drop.audience == record.audience and has_admin_right(db, drop)]
-    if not drops and is_part(record) and get(db, about := cast(Comment, record.body).about) is None:
+    if (
+        not drops
+        and is_recognised_part(record)
+        and get(db, about := cast(Comment, record.body).about) is None
+    ):
         rows = db.execute(f"SELECT block FROM {DROPS} AND old = ? AND +item = ?", (about, record.item))  # noqa: S608
         drops = [one for (block,) in rows.fetchall() if _ends_part(one := decoded(block), record)]
     for drop in drops:

@@ -11,13 +11,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from pkn_protocol.pages.rules import is_notice
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records import copies, hidden, places
-from pkn_protocol.records.feed_entries import entry_mark
+from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import SOLVED, forbidden_by, is_enclosure
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.records.referrals import SOLVED, forbidden_originals_of, is_enclosure
+from pkn_protocol.sign_offs.marks import parse_sign_off
 from pknd.storage.store.rows import insert_rows
 
 NAMED_IDS = "(SELECT named FROM named_id WHERE named_id.record = record.rowid)"
@@ -73,8 +73,8 @@ def fields_of(record: Record) -> Fields:
             is_join=body.joined,
             dated=record.dated,
             has_feed=body.feed is not None and record.audience == "private",
-            feed_url=mark.feed if (mark := entry_mark(record)) else None,
-            is_notice=is_notice(record),
+            feed_url=mark.feed if (mark := read_feed_entry(record)) else None,
+            is_notice=is_move_notice(record),
             is_enclosure=is_enclosure(record),
         )
     if isinstance(body, Comment):
@@ -105,10 +105,10 @@ def _named_ids(record: Record) -> Iterable[bytes]:
         return record.body.writers
     if record.kind == copies.KIND:
         return copies.read_copies(record)
-    if sign_off := sign_off_of(record):
+    if sign_off := parse_sign_off(record):
         return sign_off.answers
     if record.kind == "retraction":
-        return forbidden_by(record)
+        return forbidden_originals_of(record)
     if not isinstance(comment := record.body, Comment):
         return ()
     solution = comment.base if comment.mark == SOLVED else ()

@@ -13,7 +13,7 @@ from pkn_protocol.records.bodies import TAG_BYTES
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record, Sealed
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
 from pknd.storage.store.settings import READER_TAGS
@@ -74,7 +74,7 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
 def takes_writer(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a reader may not write a record. A retraction of something unknown may be of an item."""
     if record.kind != "retraction":
-        return record.kind in WRITING_KINDS or is_part(record)
+        return record.kind in WRITING_KINDS or is_recognised_part(record)
     rows = db.execute(
         "SELECT kind, author FROM record WHERE rowid IN"
         " (SELECT rowid FROM record WHERE id = ?1 UNION ALL SELECT record FROM replaced WHERE old = ?1)",

@@ -28,7 +28,7 @@ from pkn_protocol.records.model import (
     Share,
 )
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.engine.erasure import erasure_needed
@@ -186,7 +186,7 @@ def _apply(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> Outc
         _take_relayed(db, row, near)
     elif record.kind in ABOUT_KINDS:
         add_remark(db, rowid, record)
-        if isinstance(body, Comment | Rating | Share) and not is_part(record):
+        if isinstance(body, Comment | Rating | Share) and not is_recognised_part(record):
             note_arrivals(db, [rowid])
     else:
         db.execute("UPDATE record SET shown = 1 WHERE rowid = ?", (rowid,))

@@ -12,7 +12,7 @@ from unicodedata import normalize
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
-from pkn_protocol.records.targets import former_names, name_key
+from pkn_protocol.records.targets import name_key, split_former_names
 from pknd.storage.store.records.lookup import (
     BY_KNOWN,
     COLUMNS,
@@ -48,7 +48,7 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
         folder = None if item.name and not item.path else folder_key(item.path)
         names = {name_key(item.title): False, name_key(item.name or ""): True}
         rows += [(name, row, is_file, folder) for name, is_file in names.items() if name]
-        rows += [(name, row, False, folder) for name in former_names(item.formerly)]
+        rows += [(name, row, False, folder) for name in split_former_names(item.formerly)]
     insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
 
 

@@ -10,7 +10,7 @@ import sqlite3
 from collections.abc import Collection, Mapping, Sequence
 
 from pkn_protocol.control.sign_offs import READ
-from pkn_protocol.pages.history import authors_of, body_of, merged_type
+from pkn_protocol.pages.history import authors_of, body_of, mergeable_type
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
@@ -127,7 +127,7 @@ def _save(
 ) -> None:
     item, me = cause.item_id, OWNER.get(db)
     refresh_stale(db)
-    readable, deleted = state_of(db, item).readable, {one.rowid for one in lost}
+    readable, deleted = state_of(db, item).readable_versions, {one.rowid for one in lost}
     copied = {cid for (cid,) in db.execute("SELECT id FROM kept_record WHERE item = ?", (item,))}
     others = _held(db, item, f"{ITEM_KIND_LIST}, '{DROP}'") if with_versions else []
     for one in (*lost, *_held(db, item, f"'{HIDDEN}'", me), *others):
@@ -147,7 +147,7 @@ def _save(
             ),
         )
         is_needed = record.is_item and (
-            one.rowid in deleted or (record.id not in copied and merged_type(record))
+            one.rowid in deleted or (record.id not in copied and mergeable_type(record))
         )
         if is_needed and is_complete(db, one.rowid):
             db.execute(

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Collection, Iterable
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.trust.leads import SPARE_SHARE, lead_cuts
+from pkn_protocol.trust.leads import HEADROOM_DIVISOR, lead_size_limits
 from pkn_protocol.trust.quotas import Quota
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.retention import cut_records
@@ -29,7 +29,7 @@ class LeadQuota:
         if sum(size for author, size in totals if author in self.leads) <= self.room:
             return False
         sizes = self._sizes(db)
-        cuts = lead_cuts(self.lists, sizes, self.room)
+        cuts = lead_size_limits(self.lists, sizes, self.room)
         left_out = set()
         for author, allowed in cuts.items():
             standing = sizes[author] - held_of(db, author).bytes
@@ -55,7 +55,7 @@ class LeadQuota:
         cuts = db.execute("SELECT author, spare, is_left_out FROM lead_cut").fetchall()
         if not cuts:
             return []
-        spare = self.room - sum(self._sizes(db).values()) - self.room // SPARE_SHARE
+        spare = self.room - sum(self._sizes(db).values()) - self.room // HEADROOM_DIVISOR
         # Those who were left out are no `leads`, although a list may still name them.
         named = {author for listed in lead_lists(db) for author in listed.authors}
         return [

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.pages.rules import MOVED
+from pkn_protocol.pages.rules import MOVED_FIELD
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
@@ -46,4 +46,4 @@ def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[StoredReco
 
 
 def _ends_audience_change(record: Record) -> bool:
-    return isinstance(record.body, Retraction) and record.extra.get(MOVED) is True
+    return isinstance(record.body, Retraction) and record.extra.get(MOVED_FIELD) is True

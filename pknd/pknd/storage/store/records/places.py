@@ -11,7 +11,7 @@ import unicodedata
 from collections.abc import Sequence
 
 from pkn_protocol.file_formats import TRANSCRIPT_SUFFIXES, suffix_of
-from pkn_protocol.pages.rules import first_state
+from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.batches import BATCH_BYTES, batch_of
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -103,7 +103,7 @@ def position_of(rank: str | None, name: str) -> str:
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
     """Store the states of items that have only their first version, each with its row."""
     rows = [
-        (*_row(row, first_state(record, named=False), item), *_batch(_IMPORTS, row, record), None)
+        (*_row(row, initial_state(record, with_names=False), item), *_batch(_IMPORTS, row, record), None)
         for row, record, item in items
     ]
     insert_rows(db, _INSERT, _WIDTH, rows)
@@ -193,17 +193,19 @@ def is_blank_front(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
-    title, path = state.wording.title, state.path
+    title, path = state.text_merge.title, state.path
     called = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
     is_front = called in FRONT_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.
-    front = f"{FRONT}{bool(state.circle):d}{FRONT_NAMES.index(called)}{state.begun:015}" if is_front else ""
+    front = (
+        f"{FRONT}{bool(state.circle):d}{FRONT_NAMES.index(called)}{state.created_at:015}" if is_front else ""
+    )
     is_loose = state.kind in ("bookmark", "question") or _is_episode_file(state, item)
     has_folder = bool(state.heads) and (path is not None or not is_loose)
     return (
         row,
         state.item,
-        state.begun_by,
+        state.creator,
         state.circle,
         bool(state.heads) and not state.is_trashed,
         folder_key(path or TOP) if has_folder else None,

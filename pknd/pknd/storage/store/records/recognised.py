@@ -9,13 +9,13 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.recognised import (
-    MARK,
-    NO_WORDS,
-    Recognised,
+    NO_RECOGNISED_TEXT,
+    RECOGNISED_MARK,
     RecognisedPart,
-    counting,
-    kind_of,
+    RecognisedText,
     read_part,
+    recognition_kind_of,
+    resolve_parts,
 )
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.index.document_texts import read_later
@@ -26,9 +26,9 @@ from pknd.storage.store.records.lookup import COLUMNS, decoded, get, held_of_row
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import OWNER_SQL
 
-NO_PART = f"mark IS NOT '{MARK}'"
+NO_PART = f"mark IS NOT '{RECOGNISED_MARK}'"
 """SQL that leaves the comments with recognised words out."""
-_PARTS = f"record INDEXED BY record_mark WHERE mark = '{MARK}' AND item = ?"
+_PARTS = f"record INDEXED BY record_mark WHERE mark = '{RECOGNISED_MARK}' AND item = ?"
 _MAX_PARTS = 2048
 """Parts of one file that are read, the newest first: some 5,000 pages."""
 
@@ -38,18 +38,18 @@ def _part_in(block: bytes) -> RecognisedPart | None:
     return read_part(decoded(block))
 
 
-def recognised_in(db: sqlite3.Connection, version: Record) -> Recognised:
+def recognised_in(db: sqlite3.Connection, version: Record) -> RecognisedText:
     """Read the words by which search finds a version. An attachment has none while no item links it."""
-    is_hidden = kind_of(version) is None or is_unlinked(db, version.item_id)
-    return NO_WORDS if is_hidden else stored_words(db, version)
+    is_hidden = recognition_kind_of(version) is None or is_unlinked(db, version.item_id)
+    return NO_RECOGNISED_TEXT if is_hidden else stored_words(db, version)
 
 
-def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
+def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
     """Read the words that count for the content of a version."""
-    if kind_of(version) is None:
-        return NO_WORDS
+    if recognition_kind_of(version) is None:
+        return NO_RECOGNISED_TEXT
     if db.execute(f"SELECT 1 FROM {_PARTS}", (version.item_id,)).fetchone() is None:  # noqa: S608
-        return NO_WORDS
+        return NO_RECOGNISED_TEXT
     state = state_of(db, version.item_id)
     # A kept download has outlived its first version, which named the owner.
     owner = version.author if version.audience == "private" else state.owner
@@ -59,7 +59,7 @@ def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
         (version.item_id, version.audience, state.circle is not None, owner, _MAX_PARTS),
     ).fetchall()
     same = {about for about in {row[0] for row in rows} if has_content_of(db, about, version)}
-    return counting(
+    return resolve_parts(
         (time, part) for about, time, block in rows if about in same and (part := _part_in(block))
     )
 
@@ -99,7 +99,7 @@ def reindex_words(db: sqlite3.Connection, part: Record) -> None:
         heads = "SELECT rowid FROM record WHERE item = ? AND head"
         db.execute(f"UPDATE recognition SET is_done = 0 WHERE record IN ({heads})", (part.item,))  # noqa: S608
     elif {"cleaned", "reading"} <= dict(part.extra).keys() and (held := current_version(db, part.item_id)):
-        late = [(late.id,) for late in stored_words(db, held.record).late]
+        late = [(late.id,) for late in stored_words(db, held.record).late_parts]
         own = f"SELECT id, audience, scope FROM record WHERE id = ? AND author = {OWNER_SQL}"  # noqa: S608
         db.executemany(f"INSERT OR IGNORE INTO dropped_part {own}", late)
         is_lost = bool(late)
@@ -115,7 +115,7 @@ def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> 
     )
     for *row, is_whole in rows.fetchall():
         held = held_of_row(tuple(row))
-        if kind_of(held.record) is None:
+        if recognition_kind_of(held.record) is None:
             continue
         if has_lost_words and is_whole:
             add_document(db, held.rowid, held.record, public=held.record.audience is None)

@@ -13,12 +13,12 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.file_formats import LAID_OUT, PDF
+from pkn_protocol.file_formats import PDF, STRUCTURED_SUFFIXES
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ABOUT_KINDS, Item
-from pkn_protocol.records.recognised import MARK
+from pkn_protocol.records.recognised import RECOGNISED_MARK
 from pkn_protocol.records.referrals import status_of
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.text.inflection import LOCAL_STEMMERS
@@ -124,7 +124,7 @@ def _reread_pdf(db: sqlite3.Connection, held: StoredRecord) -> None:
 def _reread_office_file(db: sqlite3.Connection, held: StoredRecord) -> None:
     kind, body = document_of(held.record), held.record.body
     # A mail may have such a file attached.
-    if kind and kind.suffixes[0] in (*LAID_OUT, ".eml"):
+    if kind and kind.suffixes[0] in (*STRUCTURED_SUFFIXES, ".eml"):
         db.execute("DELETE FROM document_text WHERE doc = ?", (held.rowid,))
         _mark_unread(db, held)
     elif isinstance(body, Item) and body.payload and body.payload.type == "text/html":
@@ -253,7 +253,7 @@ RECOMPUTATIONS = {
         f"{_RECORDS} {REMARKS} AND understood OR kind = 'relayed'", _each(_index_remark)
     ),
     "sign_offs": Recomputation(f"{_RECORDS} mark NOT NULL AND shown", _each(_hide_marked)),
-    "recognised_words": Recomputation(f"{_RECORDS} mark = '{MARK}'", _each(_take_part)),
+    "recognised_words": Recomputation(f"{_RECORDS} mark = '{RECOGNISED_MARK}'", _each(_take_part)),
     "drops": Recomputation(
         f"{_RECORDS} kind = 'drop' AND understood", _each(lambda db, held: apply_drop(db, held.record))
     ),

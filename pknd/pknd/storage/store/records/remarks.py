@@ -18,10 +18,10 @@ from pkn_protocol.control.items import MAX_RATINGS_BY
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Rating, Record, Tagging
-from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.referrals import original_of, status_of
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import (
     BY_KNOWN,
@@ -60,7 +60,7 @@ def name_of(remark: Record) -> Cid:
 
 
 def is_never_shown(remark: Record) -> bool:
-    return is_part(remark) or sign_off_of(remark) is not None or status_of(remark) is not None
+    return is_recognised_part(remark) or parse_sign_off(remark) is not None or status_of(remark) is not None
 
 
 def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
@@ -89,7 +89,7 @@ def remember_carried(db: sqlite3.Connection, remark: Record) -> None:
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
     """Update `shown` of the remarks affected by adding or removing this one."""
-    if is_part(remark):
+    if is_recognised_part(remark):
         reindex_words(db, remark)
     if remark.kind == "comment":
         ids = (remark.id, *remark.replaces)

@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, READ
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.sign_offs.marks import SignOff, sign_off_of
+from pkn_protocol.sign_offs.marks import SignOff, parse_sign_off
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
@@ -44,10 +44,12 @@ def device_record(db: sqlite3.Connection, author: AuthorId, device: bytes) -> Re
 def sign_offs_on(db: sqlite3.Connection, item: Cid) -> list[SignOff]:
     """List an item's signatures, its approvals that count, and the first records of its requests."""
     found = (
-        sign_off_of(one.record) for mark in (READ, APPROVED, PLEASE_READ) for one in marked(db, item, mark)
+        parse_sign_off(one.record) for mark in (READ, APPROVED, PLEASE_READ) for one in marked(db, item, mark)
     )
     return [
         one
         for one in filter(None, found)
-        if one.mark == READ or one.is_first or (one.mark == APPROVED and has_admin_right(db, one.record))
+        if one.mark == READ
+        or one.starts_request
+        or (one.mark == APPROVED and has_admin_right(db, one.record))
     ]

@@ -6,8 +6,8 @@ import sqlite3
 
 import cbor2
 
-from pkn_protocol.pages.rules import first_state
-from pkn_protocol.pages.state import ItemState, Position, Trash, Wording
+from pkn_protocol.pages.rules import initial_state
+from pkn_protocol.pages.state import ItemState, Position, TextMerge, TrashSetting
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, held_of_row
 
@@ -22,7 +22,7 @@ def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
     row = db.execute(f"SELECT state, iif(state IS NULL, block, NULL) FROM {OF_ITEM}", (item,)).fetchone()  # noqa: S608
     if row is None:
         return ItemState(item)
-    return first_state(decoded(row[1])) if row[0] is None else _unpacked(row[0])
+    return initial_state(decoded(row[1])) if row[0] is None else _unpacked(row[0])
 
 
 def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
@@ -44,10 +44,10 @@ def packed(state: ItemState) -> bytes:
 def _unpacked(data: bytes) -> ItemState:
     state = ItemState(*map(_frozen, cbor2.loads(data)))  # type: ignore[arg-type]
     return state._replace(
-        wording=Wording(*state.wording),
-        stated=Position(*state.stated),
-        placed=Position(*state.placed),
-        trash=Trash(*state.trash),
+        text_merge=TextMerge(*state.text_merge),
+        head_position=Position(*state.head_position),
+        placed_position=Position(*state.placed_position),
+        trash=TrashSetting(*state.trash),
     )
 
 

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.paths import FRONT_RANK, TOP
+from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.facts import PUBLIC_SCOPE
 from pknd.storage.store.records.folder_names import readable_name
@@ -25,7 +25,7 @@ from pknd.storage.store.records.places import (
 )
 from pknd.storage.store.settings import OWNER
 
-AFTER_FRONTS = f"{RANKED}{FRONT_RANK}!"
+AFTER_FRONTS = f"{RANKED}{FRONT_PAGE_RANK}!"
 """All possible front pages have a lesser `position`."""
 
 
@@ -187,7 +187,7 @@ class TreeReader:
             (*self._values, folder_key(folder), AFTER_FRONTS, limit),
         )
         return [
-            Entry._make((*row, rank == FRONT_RANK or position.startswith(FRONT), rank or None, dated))
+            Entry._make((*row, rank == FRONT_PAGE_RANK or position.startswith(FRONT), rank or None, dated))
             for *row, position, dated in rows
             for rank in [position.partition(RANKED)[2].partition(" ")[0]]
         ]
@@ -220,7 +220,9 @@ def whole_tree(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> Tre
 
 def _front_among(entries: Iterable[Entry]) -> Entry | None:
     """Choose the item that is ranked as the front page, else the first that is named like one."""
-    return min((one for one in entries if one.is_front), key=lambda one: one.rank != FRONT_RANK, default=None)
+    return min(
+        (one for one in entries if one.is_front), key=lambda one: one.rank != FRONT_PAGE_RANK, default=None
+    )
 
 
 def _sort_key(one: Child) -> tuple[str, bytes]:

@@ -119,7 +119,7 @@ def last_by(
         if own := [held_of_row(row).record for row in rows]:
             replaced = {cid for one in own for cid in one.replaces}
             bases = [one.id for one in own if one.id not in replaced]
-    found = history.nearest(
+    found = history.find_merge_bases(
         [bases], lambda cid: cid in history.versions and history.versions[cid].author == author
     )
     return [one for cid in sorted(found) if (one := get(db, cid))]

@@ -13,15 +13,15 @@ from functools import cache, partial
 from types import MappingProxyType
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rights import Knowledge
+from pkn_protocol.pages.rights import ItemContext
 from pkn_protocol.pages.rules import (
-    after_fork,
-    after_placement,
-    after_text,
-    after_texts_of_fork,
-    after_version,
-    item_state,
-    level_after,
+    compute_item_state,
+    inherited_erasure_level,
+    state_after_fork,
+    state_after_fork_texts,
+    state_after_placement,
+    state_after_text,
+    state_after_version,
 )
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -73,17 +73,22 @@ def refresh_item(
     """
     db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
     held = records_of(db, item)
-    state, counting = item_state(item, (one.record for one in held), knowledge(db, item, near))
+    state, counting = compute_item_state(item, (one.record for one in held), knowledge(db, item, near))
     for one in held:
         if one.record.is_item:
             _mark(db, one, state, one.record.id in counting, texts.get(one.rowid))
     lead = max(
         held,
-        key=lambda one: (one.record.id == state.lead, one.record.is_item, one.record.time, one.record.id),
+        key=lambda one: (
+            one.record.id == state.main_head,
+            one.record.is_item,
+            one.record.time,
+            one.record.id,
+        ),
         default=None,
     )
     current = {*state.heads, *([] if lead is None else [lead.record.id])}
-    late = set(state.late)
+    late = set(state.late_versions)
     list_versions(db, item, [one for one in held if one.record.is_item], counting, current, late)
     put_late_versions(db, item, {one.rowid for one in held if one.record.id in late})
     _put(db, state, lead)
@@ -130,20 +135,20 @@ def _advance_by_version(
     before, known = state_of(db, item), knowledge(db, item, near)
     if not before.heads:
         return False
-    current = {cid: one for cid in {*before.heads, *before.wording.merged} if (one := get(db, cid))}
+    current = {cid: one for cid in {*before.heads, *before.text_merge.merged} if (one := get(db, cid))}
     append_version(db, new)
-    state = after_version(before, new.record, {cid: one.record for cid, one in current.items()}, known)
+    state = state_after_version(before, new.record, {cid: one.record for cid, one in current.items()}, known)
     # Beside a gap the heads may share no version, so each search for one would read the whole history.
     held = VersionIds(db, item)
     if state is None and not has_drops(db, item) and all(cid in held for cid in new.record.replaces):
-        state = after_fork(before, new.record, recent_history(db, item), known)
+        state = state_after_fork(before, new.record, recent_history(db, item), known)
     if state is None:
         return False
     for one in (*current.values(), new):
         _mark(db, one, state, True, text)
     for cid in set(before.heads).difference(state.heads):
         retire_version(db, current[cid], state.heads)
-    _put(db, state, current.get(state.lead or item, new))
+    _put(db, state, current.get(state.main_head or item, new))
     return True
 
 
@@ -153,14 +158,14 @@ def add_placement(db: sqlite3.Connection, record: Record, near: Collection[Autho
     is_stale = db.execute("SELECT 1 FROM stale_item WHERE item = ?", (item,)).fetchone()
     # An item with one version may have no list of them yet.
     if not is_stale and count_versions(db, item) > 1:
-        state = after_placement(state_of(db, item), record, knowledge(db, item, near))
+        state = state_after_placement(state_of(db, item), record, knowledge(db, item, near))
     if state is None:
         refresh_item(db, item, near)
         return
     heads = {cid: one for cid in state.heads if (one := get(db, cid))}
     for one in heads.values():
         _mark(db, one, state, True, None)
-    _put(db, state, heads[state.lead or item])
+    _put(db, state, heads[state.main_head or item])
 
 
 def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
@@ -177,14 +182,14 @@ def refresh_stale(db: sqlite3.Connection, near: Collection[AuthorId] = ()) -> No
 def _advance_by_texts(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId]) -> bool:
     """Store an item's state after texts came or went. Return False if that needs the history."""
     before = state_of(db, item)
-    if before.lead is None or (head := get(db, before.lead)) is None:
+    if before.main_head is None or (head := get(db, before.main_head)) is None:
         return False
     known = knowledge(db, item, near)
-    state = after_text(before, head.record, known)
+    state = state_after_text(before, head.record, known)
     if state is None and not has_drops(db, item):
-        state = after_texts_of_fork(before, recent_history(db, item), known)
+        state = state_after_fork_texts(before, recent_history(db, item), known)
     if state is not None and state != before:
-        put_state(db, state, get(db, state.lead or item))
+        put_state(db, state, get(db, state.main_head or item))
     return state is not None
 
 
@@ -200,17 +205,19 @@ def records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 
 def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -> int:
     """Find the level of a version that is written from `bases`."""
-    if not state.cleaned or not set(state.heads).isdisjoint(bases):
+    if not state.max_level or not set(state.heads).isdisjoint(bases):
         return state.level
-    return level_after(bases, (held.record for held in records_of(db, state.item)), knowledge(db, state.item))
+    return inherited_erasure_level(
+        bases, (held.record for held in records_of(db, state.item)), knowledge(db, state.item)
+    )
 
 
 def shown_level(db: sqlite3.Connection, state: ItemState) -> int:
     """Find the level of the text that readers see. A version that stands in for a head may be below it."""
-    return level_of(db, state, state.wording.merged) if state.wording.awaited else state.level
+    return level_of(db, state, state.text_merge.merged) if state.text_merge.awaited else state.level
 
 
-def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> Knowledge:
+def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> ItemContext:
     """Offer the facts beside an item's records, for one computation."""
     me = OWNER.get(db)
 
@@ -223,7 +230,7 @@ def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()
         )
 
     user = None if me is None else AuthorId(me)
-    return Knowledge(
+    return ItemContext(
         user, proven_owner(db, item), is_near, partial(has_admin_right, db), partial(_has_text, db)
     )
 

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.teams.disputes import without
+from pkn_protocol.teams.disputes import without_changes
 from pknd.storage.store.settings import FORGOTTEN, REFUSERS, STALE_REMOVALS
 from pknd.storage.store.social.teams import team_from
 
@@ -66,7 +66,7 @@ def forget_changes(db: sqlite3.Connection, circle: str, changes: Collection[Cid]
         "SELECT DISTINCT root FROM circle_change WHERE circle = ?", (circle,)
     ).fetchall():
         if (team := team_from(db, circle, root)) is not None and any(one in team.log for one in changes):
-            kept = without(team.log, changes)
+            kept = without_changes(team.log, changes)
             gone = [(one.id,) for one in team.log.changes if one.id not in kept]
             db.executemany("DELETE FROM circle_change WHERE id = ?", gone)
 

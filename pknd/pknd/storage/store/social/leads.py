@@ -36,7 +36,7 @@ def put_lead_list(db: sqlite3.Connection, listed: LeadList) -> None:
     if not listed.authors:
         remove_lead_list(db, listed)
         return
-    row = listed.device, listed.partner, listed.heard, b"".join(listed.authors)
+    row = listed.device, listed.partner, listed.last_connected, b"".join(listed.authors)
     db.execute("REPLACE INTO lead_list (device, partner, heard, authors) VALUES (?, ?, ?, ?)", row)
     db.execute(
         "DELETE FROM lead_list WHERE device IN"

@@ -11,7 +11,7 @@ from typing import Any
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import MARK as WORDS
+from pkn_protocol.records.recognised import RECOGNISED_MARK as WORDS
 from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES
 from pknd.storage.store.records.lookup import OWN_DATE, Filter, filter_clauses

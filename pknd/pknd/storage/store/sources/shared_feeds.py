@@ -10,7 +10,7 @@ import sqlite3
 from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.feed_entries import entry_mark
+from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.model import Record
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.lookup import decoded
@@ -43,7 +43,7 @@ def take_entry(db: sqlite3.Connection, record: Record) -> None:
     """File a received version under its feed, if it is an entry."""
     if (record.kind, record.audience) != ("bookmark", "private") or record.author != OWNER.get(db):
         return
-    item, mark = record.item_id, entry_mark(record)
+    item, mark = record.item_id, read_feed_entry(record)
     if mark is None:
         if record.expires and record.item is None:
             url, title = body_of(record).url, body_of(record).title

@@ -9,7 +9,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.saved_pages import PAGE, SavedPage, read_page
+from pkn_protocol.records.saved_pages import PAGE_FIELD, SavedPage, decode_saved_page
 from pkn_protocol.search.bookmarks import has_page, page_words
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.text.sketch import Sketch
@@ -39,7 +39,7 @@ def saved_page(db: sqlite3.Connection, record: Record) -> SavedPage | None:
 
 
 def page_of_version(db: sqlite3.Connection, record: Record) -> SavedPage | None:
-    return read_page(held.record.extra for held in hidden_records(db, record.item_id, record.id))
+    return decode_saved_page(held.record.extra for held in hidden_records(db, record.item_id, record.id))
 
 
 @word_cache(maxsize=16)
@@ -83,7 +83,7 @@ def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
 
 def note_page_part(db: sqlite3.Connection, hidden: Record) -> None:
     """Index a bookmark again whose text arrives after it."""
-    if PAGE in hidden.extra and hidden.author == OWNER.get(db):
+    if PAGE_FIELD in hidden.extra and hidden.author == OWNER.get(db):
         _reindex(db, "item = ?", hidden.item_id)
 
 

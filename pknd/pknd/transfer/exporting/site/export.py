@@ -129,7 +129,7 @@ class SiteExport:
         for held in chosen(db, self._request, self._view, now=now, audience=PUBLIC, takes=others.takes):
             record, one = held.record, described(db, held, sources.get(held.record.item_id))
             self._items[one.item] = one, body_of(record)
-            merged = [held] if one.is_plain else held_versions(db, state_of(db, one.item).wording.merged)
+            merged = [held] if one.is_plain else held_versions(db, state_of(db, one.item).text_merge.merged)
             links[one.item] = {cid for version in merged for cid in linked_ids(db, version.record)}
             dates[one.item] = record.time if record.dated is None else record.dated
         give_paths((one for one, _ in self._items.values()), folder.earlier)

@@ -1,0 +1,197 @@
+"""The files of one circle as one machine judges them. The rules of a round read nothing else."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import field
+from functools import cached_property
+from typing import NamedTuple
+
+from pkn_protocol.mailbox.bodies import MailboxReceipt
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
+from pkn_protocol.mailbox.files import Cover, FileKind
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.teams.team import Team
+from pkn_protocol.values import value_class
+
+
+class LocalRecord(NamedTuple):
+    """A held sealed record. `size` counts its bytes in a pack."""
+
+    epoch: bytes
+    size: int
+    is_own: bool
+    has_payload: bool | None = None
+    """Whether its payload is held; None if it has none."""
+    parts: tuple[str, ...] | None = None
+    """The parts of a payload that is too large for a pack."""
+
+
+@value_class
+class MailboxLocalState:
+    """A machine's knowledge of one circle. Times are in ms since 1970."""
+
+    team: Team
+    me: AuthorId
+    device: DeviceId
+    now: int
+    stored_records: Mapping[Cid, LocalRecord] = field(default_factory=dict)
+    devices: Mapping[AuthorId, Collection[DeviceId]] = field(default_factory=dict)
+    removed_devices: Collection[tuple[AuthorId, DeviceId]] = ()
+    due_for_removal: Collection[AuthorId] = ()
+    change_arrivals: Mapping[Cid, int] = field(default_factory=dict)
+    letter_records: tuple[Cid, ...] = ()
+    """The `device` records, device retractions and profiles for its letter."""
+    refused_removers: tuple[AuthorId, ...] = ()
+    state_hash: bytes = b""
+    """Changes whenever the store may judge a record differently."""
+    is_participating: bool = True
+    """False if the user has left, or has not joined yet."""
+    is_leaving: bool = False
+    is_paused: bool = False
+    without_keys: Collection[AuthorId] = ()
+    """The members who get no key during the pause."""
+
+    def is_removed(self, author: AuthorId, device: DeviceId) -> bool:
+        return (author, device) in self.team.log.lost or (author, device) in self.removed_devices
+
+    def is_member_device(self, author: AuthorId, device: DeviceId) -> bool:
+        return (
+            author in self.team.people
+            and author not in self.due_for_removal
+            and not self.is_removed(author, device)
+        )
+
+    @property
+    def is_member(self) -> bool:
+        return self.is_member_device(self.me, self.device)
+
+    def make_cover(
+        self, replaces: tuple[str, ...] = (), heads: Collection[Cid] = (), digest: bytes = b""
+    ) -> Cover:
+        log = self.team.log
+        cover_heads = tuple(sorted(heads or log.heads))
+        first_change = log.between((), cover_heads)[0] if heads else log.changes[0]
+        return Cover(first_change.id, self.me, self.device, self.now, cover_heads, replaces, digest)
+
+
+class SignedFile(NamedTuple):
+    """An entry whose cover is open."""
+
+    name: str
+    entry: CatalogueEntry
+    cover: Cover
+    is_sound: bool
+
+
+class MailboxSnapshot:
+    """A snapshot. Missing packs count as present while the catalogue waits for them."""
+
+    def __init__(self, local_state: MailboxLocalState, entries: Mapping[str, CatalogueEntry]) -> None:
+        self.local_state, self.entries, self.log = local_state, dict(entries), local_state.team.log
+        self.files = {
+            name: SignedFile(name, entry, cover, local_state.is_member_device(cover.author, cover.device))
+            for name, entry in entries.items()
+            if (cover := entry.cover) and cover.secret in self.log
+        }
+
+    def files_of_kind(self, kind: FileKind) -> list[SignedFile]:
+        return [file for file in self.files.values() if file.entry.kind is kind]
+
+    def own_files(self, kind: FileKind) -> list[SignedFile]:
+        return [file for file in self.files_of_kind(kind) if file.cover.device == self.local_state.device]
+
+    def knows_heads(self, file: SignedFile) -> bool:
+        return all(head in self.log for head in file.cover.heads)
+
+    def replaced_by(self, file: SignedFile) -> list[str]:
+        """List the files that a file replaces with effect. Only packs replace those of other devices."""
+        kind = file.entry.kind
+        return [
+            name
+            for name in (() if file.entry.missing_since else file.cover.replaces)
+            if (old := self.files.get(name))
+            and old.entry.kind is kind
+            and (file.is_sound if kind is FileKind.PACK else old.cover.device == file.cover.device)
+        ]
+
+    def current_files(self, kind: FileKind) -> list[SignedFile]:
+        """List the unreplaced files of a kind. Packs count only if they are open."""
+        files = [
+            file
+            for file in self.files_of_kind(kind)
+            if kind is not FileKind.PACK or file.entry.status is FileStatus.OPEN
+        ]
+        replaced = {name for file in files for name in self.replaced_by(file)}
+        return [file for file in files if file.name not in replaced]
+
+    def is_listed(self, name: str) -> bool:
+        return name in self.entries and not self.entries[name].missing_since
+
+    def missing_records(self, entry: CatalogueEntry) -> frozenset[Cid]:
+        """Find the records of a pack that this machine lacks, or whose payload it lacks."""
+        stored, contents = self.local_state.stored_records, entry.contents
+        without_payload = (
+            cid for cid in contents.with_payload if cid in stored and stored[cid].has_payload is False
+        )
+        return frozenset(cid for cid in contents.records if cid not in stored).union(without_payload)
+
+    def is_fully_stored(self, pack: SignedFile) -> bool:
+        return (
+            pack.entry.status is FileStatus.OPEN
+            and self.missing_records(pack.entry) <= pack.entry.contents.erased.keys()
+        )
+
+    def is_unread_pack(self, file: SignedFile) -> bool:
+        """Tell whether a file is a former member's pack that may have the only copy of a record."""
+        author, device = file.cover.author, file.cover.device
+        if (
+            file.is_sound
+            or file.entry.kind is not FileKind.PACK
+            or self.local_state.is_removed(author, device)
+        ):
+            return False
+        return not self.is_fully_stored(file)
+
+    @cached_property
+    def packs(self) -> list[SignedFile]:
+        return self.current_files(FileKind.PACK)
+
+    @cached_property
+    def receipts(self) -> list[tuple[SignedFile, MailboxReceipt]]:
+        """The sound, unreplaced receipts."""
+        return [
+            (file, file.entry.message)
+            for file in self.current_files(FileKind.RECEIPT)
+            if file.is_sound and isinstance(file.entry.message, MailboxReceipt)
+        ]
+
+    @cached_property
+    def reported_damaged(self) -> dict[str, int]:
+        """The files that other devices call damaged, each with the time at which that was last found."""
+        return {
+            name: file.entry.found
+            for file, receipt in sorted(self.receipts, key=lambda pair: pair[0].entry.found)
+            if file.cover.device != self.local_state.device
+            for name in receipt.damaged_files
+        }
+
+    def needs_part(self, name: str) -> bool:
+        """Tell whether a holder writes a part. Its bytes are always the same, so that loses nothing."""
+        entry = self.entries.get(name)
+        if entry is None or entry.status not in (FileStatus.UNREAD, FileStatus.OPEN):
+            return True
+        return entry.checked < self.reported_damaged.get(name, 0) <= self.local_state.now
+
+    @cached_property
+    def halted_by(self) -> frozenset[AuthorId]:
+        """The members who know more changes, and leave this device out of their letter (rule 5)."""
+        return frozenset(
+            letter.cover.author
+            for letter in self.current_files(FileKind.LETTER)
+            if letter.is_sound and letter.entry.status is FileStatus.LOCKED and not self.knows_heads(letter)
+        )
+
+    @property
+    def may_write(self) -> bool:
+        return self.local_state.is_member and not self.local_state.due_for_removal and not self.halted_by
