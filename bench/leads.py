@@ -149,7 +149,7 @@ async def _query(home: Inside, words: str, prefix: str) -> None:
 
 
 async def _list(home: Inside, words: str) -> None:
-    await home.daemon.library.items.listed(ListFilter())
+    await home.daemon.library.items.list_items(ListFilter())
 
 
 async def _in_turns(

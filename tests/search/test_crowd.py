@@ -19,7 +19,7 @@ from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.comments import merge_comment_matches
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.finding.search.matching.strangers import ExclusionCache
-from pknd.library.remarks.views import comments_of
+from pknd.library.remarks.views import describe_comments
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import Filter
@@ -113,7 +113,7 @@ def unfolded_of_crowd(town: Town, number: int) -> list[int]:
     crowd = {did_key(person.author) for person in town.invented}
     found = []
     for item in (town.items[number][0], town.adverts[number % len(town.adverts)]):
-        comments = comments_of(
+        comments = describe_comments(
             town.db, remarks_on(town.db, item.id, now=NOW).comments, view, versions={item.id}
         )
         shown = unfolded([comment for _, comment in in_threads(comments)])

@@ -20,14 +20,14 @@ async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Publis
 
 
 async def change_audience(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
-    done = await daemon.library.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
+    done = await daemon.library.audience_changer.change(ref, ReadersRequest(audience, confirmed=True, **more))
     assert done.published is not None
     return done.published
 
 
 async def lists(daemon: Daemon, *expected: str) -> None:
     await settle()
-    items = (await daemon.library.items.listed(ListFilter())).items
+    items = (await daemon.library.items.list_items(ListFilter())).items
     assert sorted(f"{one.title}:{one.audience}" for one in items) == sorted(expected)
 
 

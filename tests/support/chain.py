@@ -22,7 +22,7 @@ def link(*people):
 def chain(tmp_path, monkeypatch):
     # A busy machine must not pass for a sleeping friend.
     monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
-    monkeypatch.setattr("pknd.library.contents.reader._ABSENT_SECONDS", 10.0)
+    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea", "Dora")]
     with running(*people):
         link(*people)

@@ -40,7 +40,7 @@ class Garden:
     async def items(self) -> dict[str, ItemSummary]:
         return {
             one.title: one
-            for one in (await self.one.daemon.library.items.listed(ListFilter(limit=200))).items
+            for one in (await self.one.daemon.library.items.list_items(ListFilter(limit=200))).items
         }
 
     async def versions(self, title: str) -> int:

@@ -15,8 +15,8 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ENDED_MOVED, Body, Record
 from pknd.daemon import Daemon
-from pknd.library.deleting.plans import erase_item
-from pknd.library.publishing.gate import Gate, UnsignedRecord, expect_added, sign_draft
+from pknd.library.deleting.plans import plan_item_erasure
+from pknd.library.publishing.gate import Gate, UnsignedRecord, check_stored, sign_draft
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from pknd.storage.store.records.former_members import DELETING_KINDS
@@ -26,7 +26,7 @@ from pknd.storage.store.records.states import state_of
 async def key_of(daemon: Daemon, audience: str) -> EpochKey:
     """Get the key that would seal a daemon's next record."""
     env, people = daemon.storage.env, daemon.social.people
-    key = await env.store.write(lambda db: Gate(db, env, people.view)._key(audience))
+    key = await env.store.write(lambda db: Gate(db, env, people.view)._current_key(audience))
     await people.circles_changed(())
     return key
 
@@ -38,8 +38,8 @@ async def forge(daemon: Daemon, *drafts: UnsignedRecord) -> None:
     def work(db: sqlite3.Connection) -> list[Record]:
         gate = Gate(db, env, daemon.social.people.view)
         for record in (sign_draft(env, draft) for draft in drafts):
-            expect_added(gate.store(record, older_keys=record.kind in DELETING_KINDS), record)
-        return gate.travelling
+            check_stored(gate.store(record, use_older_keys=record.kind in DELETING_KINDS), record)
+        return gate.to_announce
 
     daemon.network.announce(await env.store.write(work))
 
@@ -53,7 +53,7 @@ async def write_record(
 async def end_as_moved(daemon: Daemon, item: str) -> None:
     """Erase an item as an admin's move does, without its copy and its attachments."""
     store = daemon.storage.env.store
-    plan = await store.read(lambda db: erase_item(db, state_of(db, parse_cid(item))))
+    plan = await store.read(lambda db: plan_item_erasure(db, state_of(db, parse_cid(item))))
     await daemon.library.items.erasing.write(replace(plan, ended=ENDED_MOVED))
     await store.erase_traces()
 
@@ -71,7 +71,7 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
         raise InterruptedError
 
     with patch.object(publisher, "commit", commit_part), pytest.raises(InterruptedError):
-        await daemon.library.readers.change(item, request)
+        await daemon.library.audience_changer.change(item, request)
 
 
 async def publish_unplanned(daemon: Daemon, drafts: list[UnsignedVersion]) -> list[SignedDraft]:

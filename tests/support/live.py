@@ -54,7 +54,7 @@ class Typist:
 
     def join(self, draft: Event) -> None:
         words = " ".join(one["steps"] for one in draft["batches"][draft["known"] :])
-        self.tab.join(draft["key"], self.head, words)
+        self.tab.merge_earlier_draft(draft["key"], self.head, words)
 
     async def done(self) -> Published:
         live, key = self.person.daemon.library.live, self.last["draft"]["key"]
@@ -78,13 +78,13 @@ class Typist:
         self._pending = [one for one in self._pending if (one["tab"], one["seq"]) not in ids]
         if self._pending and self._offered != self.head:
             self._offered = self.head
-            self.tab.offer(self.head, self._pending[:256])
+            self.tab.submit_edits(self.head, self._pending[:256])
 
 
 @asynccontextmanager
 async def editor(person: Inside, item: str) -> AsyncIterator[Typist]:
     """Open a page's editor. It has the text after the next `settle`."""
-    async with person.daemon.library.live.attend(item, f"{next(_numbers):016x}") as tab:
+    async with person.daemon.library.live.open_tab(item, f"{next(_numbers):016x}") as tab:
         typist = Typist(person, item, tab)
         listening = asyncio.create_task(typist.listen())
         try:

@@ -246,7 +246,7 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
         for number in range(1, versions):
             # Signs alone differ, so the sketch stays true.
             captured = _page(text + f"{number:b}".replace("0", ".").replace("1", ","))
-            plan = plan_payload(captured, sealed=True, random_bytes=os.urandom, traces=True)
+            plan = plan_payload(captured, sealed=True, random_bytes=os.urandom, keep_metadata=True)
             assert plan is not None
             body = replace(body_of(first.record), payload=plan.payload, owner=first.record.author, placed=0)
             # The sixth of ten is written beside the fifth.
@@ -264,13 +264,13 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
             seal=lambda record: gates[record.author].seal(record), store_hidden=lambda *_: None
         )
         publisher._store_versions(db, gate, some)
-        sent[:] = [record for one in gates.values() for record in one.travelling]
+        sent[:] = [record for one in gates.values() for record in one.to_announce]
 
     sent = list[Record]()
     await settle(versions / 1000)
     for start in range(0, len(made), _AT_ONCE):
         await anna.env.store.write(partial(store, made[start : start + _AT_ONCE]))
-        publisher.announce_wire(list(sent))
+        publisher.announce_stored(list(sent))
         await settle()
     return [cid_text(one.record.id) for one in firsts]
 

@@ -13,7 +13,7 @@ from pkn_protocol.control.query import Hit, QueryRequest, Scope
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph
 from pknd.formats.recognition.steps import Step
-from pknd.library.recognition.writing import write_steps
+from pknd.library.recognition.writing import write_words
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
 from tests.support.inside import Inside
@@ -67,7 +67,7 @@ async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> No
         for position, text in paragraphs.items():
             yield Step([Paragraph(position, text)], position + 1, None)
 
-    await write_steps(person.daemon.library.publisher, state, held.record, start, steps(), lambda _: None)
+    await write_words(person.daemon.library.publisher, state, held.record, start, steps(), lambda _: None)
 
 
 async def hits(person: Inside, words: str) -> list[Hit]:

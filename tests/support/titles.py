@@ -16,7 +16,7 @@ def titles(person: Inside) -> set[str]:
 
 
 async def listed_titles(daemon: Daemon) -> set[str]:
-    return {item.title for item in (await daemon.library.items.listed(ListFilter())).items}
+    return {item.title for item in (await daemon.library.items.list_items(ListFilter())).items}
 
 
 async def found_titles(daemon: Daemon, words: str, *, peers: int = 1) -> list[str]:

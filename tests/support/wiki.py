@@ -85,7 +85,7 @@ async def change(person: Inside, item: str, old: str, new: str) -> Published:
 
 
 async def drafts(person: Inside) -> tuple[Draft, ...]:
-    return (await person.daemon.library.drafts.listed()).drafts
+    return (await person.daemon.library.drafts.list_all()).drafts
 
 
 async def erase(admin: Inside, words: str) -> None:

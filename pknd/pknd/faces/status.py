@@ -100,7 +100,9 @@ class StatusReport(AlertList):
         held, used, indexes, news = await self._env.store.read(
             lambda db: (counts(db), usage(db, me), index_bytes(db), count_unseen(db, now=now))
         )
-        asked = () if self._env.store.is_damaged else (await self._library.sign_offs.to_read()).requests
+        asked = (
+            () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
+        )
         return Status(
             id=did_key(me),
             name=self._people.view.names.get(me, ""),

@@ -66,8 +66,8 @@ class FacesWing:
             stop,
             lambda: env.store.problems,
         )
-        report.add_check(library.misread.alerts)
-        report.add_check(library.misread.all_alerts, slow=True)
+        report.add_check(library.misread_items.status_alerts)
+        report.add_check(library.misread_items.all_alerts, slow=True)
         report.add_check(library.items.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)

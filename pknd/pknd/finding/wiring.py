@@ -88,7 +88,7 @@ class FindingWing:
             people,
             news_collector,
             holders,
-            library.sign_offs.to_read,
+            library.sign_offs.inbox_requests,
             self.referrals.describe_passing,
             lambda: copies.recent_hits.claimed_names,
         )

@@ -14,8 +14,8 @@ from pkn_protocol.control.shelf import FromTemplateRequest
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.links import LinkForm, found_links
 from pknd.library.items import Items
-from pknd.library.links.titles import names_file
-from pknd.library.publishing.uploads import file_name, with_ids
+from pknd.library.links.titles import is_file_link
+from pknd.library.publishing.uploads import file_name, replace_names_with_ids
 from pknd.library.reading.shelf import Shelf
 from pknd.storage.environment import Environment
 
@@ -28,30 +28,30 @@ class Templates:
         self._items = items
         self._shelf = shelf
 
-    async def origin(self, ref: str) -> ItemDetail:
+    async def fetch_template(self, ref: str) -> ItemDetail:
         """Fetch the text to begin with, or raise DomainError."""
-        origin = await self._items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
-        if origin.text is None or origin.text_state is not TextState.WHOLE:
+        template = await self._items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
+        if template.text is None or template.text_state is not TextState.WHOLE:
             raise DomainError(ErrorCode.CONFLICT, "a copy needs a text that is here and not too long")
-        return origin
+        return template
 
-    async def draft(self, origin: ItemDetail, wanted: FromTemplateRequest) -> PublishRequest | None:
-        """Draft the new page. Return None if some of its readers cannot read `origin`."""
-        circle = wanted.circle or origin.audience
-        if not origin.in_circle or origin.audience not in self._shelf.template_sources(circle):
+    async def draft_page(self, template: ItemDetail, request: FromTemplateRequest) -> PublishRequest | None:
+        """Draft the new page. Return None if some of its readers cannot read `template`."""
+        circle = request.circle or template.audience
+        if not template.in_circle or template.audience not in self._shelf.template_sources(circle):
             return None
         return PublishRequest(
-            text=await asyncio.to_thread(_portable, origin),
-            title=wanted.title or _dated(origin.title, self._env.now()),
-            tags=origin.tags,
+            text=await asyncio.to_thread(_portable_text, template),
+            title=request.title or _title_with_date(template.title, self._env.now()),
+            tags=template.tags,
             kind=Kind.PAGE,
             audience=circle,
-            folder=wanted.folder,
+            folder=request.folder,
         )
 
-    async def publish(self, ref: str, wanted: FromTemplateRequest) -> Published:
+    async def publish(self, ref: str, request: FromTemplateRequest) -> Published:
         """Publish a page with the text and tags of a team's page."""
-        if (draft := await self.draft(await self.origin(ref), wanted)) is None:
+        if (draft := await self.draft_page(await self.fetch_template(ref), request)) is None:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
                 "a template serves only its own team and that team's sections",
@@ -62,20 +62,22 @@ class Templates:
         return await self._items.publish(replace(draft, text=f"# {draft.title}\n") if is_empty else draft)
 
 
-def _dated(title: str, now: int) -> str:
+def _title_with_date(title: str, now: int) -> str:
     """Suggest a title for a page from a template. Two pages with one title would confuse links."""
     name = re.sub(r"(?i)\(?\btemplate\b\)?:?", "", title).strip(" -:")
     return f"{' '.join(name.split())} {datetime.fromtimestamp(now / 1000, UTC).astimezone():%Y-%m-%d}".strip()
 
 
-def _portable(origin: ItemDetail) -> str:
+def _portable_text(template: ItemDetail) -> str:
     """Return a text without its title, and with ids for the paths that only its own record explains."""
-    text = re.sub(rf"\A\s*#[ \t]+{re.escape(origin.title)}[ \t\r]*(?:\n\s*\n|\n|\Z)", "", origin.text or "")
-    items = {}
+    text = re.sub(
+        rf"\A\s*#[ \t]+{re.escape(template.title)}[ \t\r]*(?:\n\s*\n|\n|\Z)", "", template.text or ""
+    )
+    ids_by_path = {}
     for link in found_links(text):
         is_path = (
-            names_file(link.target) if link.form is LinkForm.WIKI else not link.target.startswith("pkn:")
+            is_file_link(link.target) if link.form is LinkForm.WIKI else not link.target.startswith("pkn:")
         )
-        if is_path and (item := origin.targets.get(link.target)):
-            items[file_name(link)] = item + "".join(file_name(link).partition("#")[1:])
-    return with_ids(text, items)
+        if is_path and (item := template.targets.get(link.target)):
+            ids_by_path[file_name(link)] = item + "".join(file_name(link).partition("#")[1:])
+    return replace_names_with_ids(text, ids_by_path)

@@ -10,33 +10,33 @@ from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
 from pknd.library.audience_changes.missed_notices import MissedNotices
-from pknd.library.audience_changes.notebook import Notebook
+from pknd.library.audience_changes.notebook import TrustedNotes
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
-from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.audience_changes.service import AudienceChanger
 from pknd.library.contents.previews import Media
-from pknd.library.deleting.kept_words import KeptWords
+from pknd.library.deleting.kept_words import ErasedWorkSaver
 from pknd.library.drafts.service import Drafts
-from pknd.library.drafts.sweeping import Sweeping
-from pknd.library.editing.joins import Joins
-from pknd.library.editing.service import Editing
+from pknd.library.drafts.sweeping import DraftSweeper
+from pknd.library.editing.joins import JoinPublisher
+from pknd.library.editing.service import EditingService
 from pknd.library.items import Items
-from pknd.library.legacy.misread import MisreadItems
+from pknd.library.legacy.misread import MisreadItemAlerts
 from pknd.library.legacy.web_pages import convert_web_pages
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.service import Live
+from pknd.library.live.service import LiveEditing
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.shelf import Shelf
-from pknd.library.reading.summaries import online_holders
+from pknd.library.reading.summaries import online_source_devices
 from pknd.library.recognition.corrections import Corrections
 from pknd.library.recognition.retracting import retract_dropped_parts
-from pknd.library.recognition.service import Recognition
-from pknd.library.recognition.unlinked import follow_links
-from pknd.library.remarks.quotes import Quotes
+from pknd.library.recognition.service import RecognitionService
+from pknd.library.recognition.unlinked import track_unlinked_files
+from pknd.library.remarks.quotes import QuoteService
 from pknd.library.remarks.relay import RemarkRelay
-from pknd.library.remarks.service import Remarks
-from pknd.library.sign_offs.service import SignOffs
+from pknd.library.remarks.service import RemarkService
+from pknd.library.sign_offs.service import SignOffService
 from pknd.library.sources.duplicates import DuplicateItems
 from pknd.library.templates import Templates
 from pknd.network.reach.holders import reach_device
@@ -71,13 +71,15 @@ class LibraryWing:
         )
         people.wire(self.publisher, online=channel.connected_authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
-        self.holders = holders = partial(online_holders, channel, env.keys.device)
+        self.holders = holders = partial(online_source_devices, channel, env.keys.device)
         self.collections = Collections(env, publisher)
         self.shelf = Shelf(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
         self.identity = Identity(env, storage.home.keys, publisher, people)
-        quotes = Quotes(lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS))
-        self.remarks = remarks = Remarks(env, people, publisher, quotes, network.clocks.warning)
+        quotes = QuoteService(
+            lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS)
+        )
+        self.remarks = remarks = RemarkService(env, people, publisher, quotes, network.clocks.warning)
         self.items = items = Items(
             env,
             config,
@@ -90,35 +92,37 @@ class LibraryWing:
             holders=holders,
             clock_warning=network.clocks.warning,
         )
-        self.recognition = Recognition(env, config, publisher, items.contents)
+        self.recognition = RecognitionService(env, config, publisher, items.contents)
         self.corrections = Corrections(env.store, publisher)
         self.templates = Templates(env, items, self.shelf)
-        self.editing = Editing(env, config, people, publisher, items)
+        self.editing = EditingService(env, config, people, publisher, items)
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
-        self.live = Live(env, people, colleagues, publisher, items)
+        self.live = LiveEditing(env, people, colleagues, publisher, items)
         self.drafts = Drafts(env, publisher, items, self.live)
-        self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
-        self.readers = ItemReaders(env, publisher, items, items.deleting)
-        self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
-        self.notebook = Notebook(env, people, self.readers)
-        self.misread = MisreadItems(env, people)
-        storage.config_changed.add(self._rename)
+        self.sign_offs = SignOffService(env, publisher, items.contents, network.clocks.warning)
+        self.audience_changer = AudienceChanger(env, publisher, items, items.deleting)
+        self.repeated_audience_changes = repeated_changes = RepeatedAudienceChanges(
+            env, self.audience_changer
+        )
+        self.trusted_notes = TrustedNotes(env, people, self.audience_changer)
+        self.misread_items = MisreadItemAlerts(env, people)
+        storage.config_changed.add(self._sync_profile_name)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
-            "edits": partial(self.editing.accepting.run, sync),
-            "audience changes": partial(repeated.run, network.caught_up_with_devices),
-            "misread": self.misread.run,
+            "edits": partial(self.editing.suggestions.run, sync),
+            "audience changes": partial(repeated_changes.run, network.caught_up_with_devices),
+            "misread": self.misread_items.run,
             "web pages": partial(convert_web_pages, env, publisher),
-            "joins": partial(Joins(env, publisher).run, sync),
+            "joins": partial(JoinPublisher(env, publisher).run, sync),
             "missed notices": partial(
                 MissedNotices(env, publisher, items.erasing).run, sync.wait_until_caught_up
             ),
-            "kept words": partial(KeptWords(env, publisher, items.retracting).run, sync),
-            "drafts": Sweeping(env, publisher, items, self.live, self.drafts).run,
+            "kept words": partial(ErasedWorkSaver(env, publisher, items.retracting).run, sync),
+            "drafts": DraftSweeper(env, publisher, items, self.live, self.drafts).run,
             "shared versions": self.live.run,
             "writers": colleagues.run,
             "recognition": self.recognition.run,
-            "unlinked files": partial(follow_links, env.store),
+            "unlinked files": partial(track_unlinked_files, env.store),
             "dropped parts": partial(retract_dropped_parts, env.store, publisher),
             "shelf": self.shelf.run,
         }
@@ -127,10 +131,10 @@ class LibraryWing:
         await self.live.close()
         await self.shelf.close()
         await self.remarks.quotes.close()
-        for part in (self.media, self.web_page_fetcher):
-            await asyncio.to_thread(part.close)
+        for service in (self.media, self.web_page_fetcher):
+            await asyncio.to_thread(service.close)
 
-    async def _rename(self, config: Config) -> None:
+    async def _sync_profile_name(self, config: Config) -> None:
         if config.name is not None:
             await self.identity.rename(config.name)
             await self._people.refresh()

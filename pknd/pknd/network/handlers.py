@@ -27,11 +27,11 @@ from pknd.storage.store.social.people import device_block
 class LiveHandlers(Protocol):
     """The service for writing together, which belongs to the library."""
 
-    def met(self, connection: Connection) -> None: ...
+    def on_connected(self, connection: Connection) -> None: ...
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None: ...
 
-    def ended(self, connection: Connection) -> None: ...
+    def on_disconnected(self, connection: Connection) -> None: ...
 
 
 @value_class
@@ -72,8 +72,8 @@ class PeerHandlers:
             return
         self.wing.candidates.add_device(connection.peer.device, connection.peer.author)
         self.wing.dialer.on_connected(connection.peer.device)
-        self.wing.reach.met(connection)
-        self.live.met(connection)
+        self.wing.reach.on_connected(connection)
+        self.live.on_connected(connection)
         await self.wing.directory.remember_connection(connection)
         self.env.store.changes.tell(Topic.CONNECTIONS)
         self.wing.joining.on_connected(connection)
@@ -149,8 +149,8 @@ class PeerHandlers:
         refused = connection.ended is not None and is_refusal(connection.ended.code)
         crowded = connection.ended is not None and connection.ended.code is CloseCode.TOO_MANY
         self.wing.dialer.on_disconnected(connection.peer.device, refused=refused, crowded=crowded)
-        self.wing.reach.ended(connection)
-        self.live.ended(connection)
+        self.wing.reach.on_disconnected(connection)
+        self.live.on_disconnected(connection)
         self.wing.count_discarded_object()
         self.wing.clocks.forget_device(connection.peer.device)
         self.wing.background_writes.begin(self.wing.directory.on_disconnected(connection))

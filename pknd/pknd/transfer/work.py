@@ -20,7 +20,7 @@ from pkn_protocol.control.work import (
 )
 from pknd.formats.capture.exports.formats import is_feed_list
 from pknd.library.contents.verifier import Verifier
-from pknd.library.sources.places import canonical
+from pknd.library.sources.canonical_paths import canonical_path
 from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_in import BundleImport, is_bundle
 from pknd.transfer.feeds.service import FeedService
@@ -97,5 +97,5 @@ def _select(paths: Sequence[str], test: Callable[[Path], bool], unread: dict[Pat
             if Path(name).is_file() and test(Path(name)):
                 found.append(name)
         except OSError as error:
-            unread[canonical(Path(name))] = error
+            unread[canonical_path(Path(name))] = error
     return found

@@ -107,7 +107,9 @@ def is_whole(ada: Node, *, titles: tuple[str, ...] = ("Gates", "Hedges")) -> Non
     async def look() -> None:
         inside = Inside("Ada", ada.home.parent)
         async with inside.running() as daemon:
-            items = {item.title: item.id for item in (await daemon.library.items.listed(ListFilter())).items}
+            items = {
+                item.title: item.id for item in (await daemon.library.items.list_items(ListFilter())).items
+            }
             assert sorted(items) == sorted(titles)
             shown = await daemon.library.items.show(items["Hedges"], fetch=False, timeout_s=1)
             assert shown.text is not None and KEPT in shown.text
@@ -162,7 +164,7 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
             await b.network.channel.dial("127.0.0.1", a.network.channel.port)
             await settle()
             assert await listed_titles(b) == {"Hedges"}
-            [item] = (await b.library.items.listed(ListFilter())).items
+            [item] = (await b.library.items.list_items(ListFilter())).items
             assert (await b.library.items.show(item.id, fetch=True, timeout_s=20)).text is not None
         spoil(ada.home / DATABASE_NAME)
         line = await asyncio.to_thread(refused, ada)

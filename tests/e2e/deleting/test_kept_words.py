@@ -22,8 +22,8 @@ from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
 from pkn_protocol.records.places import Placement
-from pknd.library.deleting.kept_words import KeptWords
-from pknd.library.editing.placing import place_draft
+from pknd.library.deleting.kept_words import ErasedWorkSaver
+from pknd.library.editing.placing import draft_placement
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
@@ -103,13 +103,13 @@ async def place(who: Inside, page: str, *, trash: bool | None = None, path: str 
     publisher = who.daemon.library.publisher
     state = who.env.store.read_now(lambda db: state_of(db, parse_cid(page)))
     said = Placement(None if trash is None else state.heads if trash else (), path)
-    draft = who.env.store.read_now(lambda db: place_draft(db, state, said))
+    draft = who.env.store.read_now(lambda db: draft_placement(db, state, said))
     await publisher.commit([draft])
     await settle()
 
 
 async def kept(who: Inside) -> list[ItemSummary]:
-    items = (await who.daemon.library.items.listed(ListFilter())).items
+    items = (await who.daemon.library.items.list_items(ListFilter())).items
     return [one for one in items if one.title.endswith("(kept)") and one.audience == "private"]
 
 
@@ -256,7 +256,7 @@ async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
     await settle()
     path.unlink()
     with monkeypatch.context() as patch:
-        patch.setattr(KeptWords, "_keep", lambda *_: asyncio.Event().wait())
+        patch.setattr(ErasedWorkSaver, "_save_erased_work", lambda *_: asyncio.Event().wait())
         await end_as_moved(bruno.daemon, file)
         await settle()
         assert await kept(chiara) == []
@@ -279,7 +279,7 @@ async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_se
     seen, narrowed, unseen = [await write(laptop, f"# {name}\n\nOne.", "public") for name in "ABC"]
     await change(laptop, seen, "One.", "Zanzibar.")
     await office.stop(laptop)
-    await library.readers.change(narrowed, ReadersRequest("private", confirmed=True))
+    await library.audience_changer.change(narrowed, ReadersRequest("private", confirmed=True))
     for page in (seen, unseen):
         await library.items.retract(page)
     await office.stop(*office.running)

@@ -34,7 +34,7 @@ async def entries(machine: Inside) -> dict[str, str]:
     """Map titles to items, and check that no list has an entry twice."""
     found = (await machine.daemon.transfer.feeds.entries(EntryFilter())).entries
     items = {one.item.title: one.item.item for one in found}
-    listed = (await machine.daemon.library.items.listed(ListFilter())).items
+    listed = (await machine.daemon.library.items.list_items(ListFilter())).items
     assert sorted(one.item for one in listed) == sorted(items.values()) and len(found) == len(items)
     assert all((one.item.feed, one.enclosures) == ("Wind", 1) for one in found)
     return items
@@ -95,7 +95,7 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
                 await settle()
                 for one in (desk.daemon, laptop.daemon):
                     assert not (await one.transfer.feeds.feeds()).feeds
-                    [left] = (await one.library.items.listed(ListFilter())).items
+                    [left] = (await one.library.items.list_items(ListFilter())).items
                     assert (left.title, left.feed) == ("Entry 3", "Wind")
 
 
@@ -137,4 +137,4 @@ async def test_an_upgrade_keeps_articles_and_entries(tmp_path: Path, release: st
                     await refreshed(one)
                     assert (await seen(one, item)).page_text == text and "syzygy" in text
                     assert (await one.transfer.feeds.entries(EntryFilter())).total == 3
-                    assert len((await one.library.items.listed(ListFilter())).items) == 4
+                    assert len((await one.library.items.list_items(ListFilter())).items) == 4

@@ -50,7 +50,7 @@ async def bring_in(machine: Inside, folder: Path) -> None:
 
 async def duplicates(machine: Inside, *, retract: bool) -> Duplicates:
     *_, found = [
-        step async for step in machine.daemon.library.duplicates.duplicates(DuplicatesRequest(retract))
+        step async for step in machine.daemon.library.duplicates.find_duplicates(DuplicatesRequest(retract))
     ]
     assert isinstance(found, Duplicates)
     return found

@@ -115,7 +115,9 @@ async def test_only_files_with_the_same_readers_folder_and_name_join(tmp_path: P
         assert await transcripts(ann, talk) == [] and not (await seen(ann, words)).recordings
 
         async def give(item: str, audience: str) -> str:
-            changed = await ann.library.readers.change(item, ReadersRequest(audience, confirmed=True))
+            changed = await ann.library.audience_changer.change(
+                item, ReadersRequest(audience, confirmed=True)
+            )
             assert changed.published is not None
             return changed.published.item
 

@@ -54,7 +54,7 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         # The clock is set right: what was written before is not hidden, and there is nothing left to tell.
         wrong.offset = 0
         assert here.network.clocks.offset_ms() is None
-        listed = await here.library.items.listed(ListFilter())
+        listed = await here.library.items.list_items(ListFilter())
         assert {item.title for item in listed.items} == {"Tides", "Diary"}
 
 

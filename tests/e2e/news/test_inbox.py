@@ -80,7 +80,7 @@ async def verdicts(who: Inside, ref: str) -> list[tuple[str, str]]:
 
 
 async def titles(who: Inside, wanted: ListFilter) -> list[str]:
-    return [one.title for one in (await who.daemon.library.items.listed(wanted)).items]
+    return [one.title for one in (await who.daemon.library.items.list_items(wanted)).items]
 
 
 @pytest.mark.slow

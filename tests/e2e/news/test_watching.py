@@ -182,8 +182,10 @@ async def test_a_watch_goes_along_to_other_readers_and_ends_with_erasure_or_leav
         assert await told(bruno) == set()
 
         asked = ReadersRequest("board", confirmed=True, others=True)
-        await anna.daemon.library.readers.change(plan, asked)
-        await anna.daemon.library.readers.change("hr", ReadersRequest("board", confirmed=True, circle=CIRCLE))
+        await anna.daemon.library.audience_changer.change(plan, asked)
+        await anna.daemon.library.audience_changer.change(
+            "hr", ReadersRequest("board", confirmed=True, circle=CIRCLE)
+        )
         await delete(anna, code, for_good=True)
         assert await watched(bruno) == {("board", "/hr"), ("board", "Plan")}
         marked = bruno.env.store.read_now(lambda db: db.execute("SELECT item FROM read_mark").fetchall())

@@ -183,7 +183,7 @@ async def test_a_quote_is_not_sent_to_readers_whom_its_writer_did_not_expect(tmp
         library = ann.daemon.library
         old = await published(ann, TEXT, "private")
         await library.remarks.comment(old, CommentRequest("Mine.", quote=ROOM))
-        await library.readers.change(old, ReadersRequest(CIRCLE, confirmed=True))
+        await library.audience_changer.change(old, ReadersRequest(CIRCLE, confirmed=True))
         await settle()
         with pytest.raises(ReadersChangedError):
             await library.remarks.comment(old, CommentRequest("Late.", quote=ROOM, base=(old,)))

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.referrals import MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.remarks.service import Enclosed
+from pknd.library.remarks.service import SignedEnclosure
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, wait_for
@@ -373,7 +373,9 @@ def offer_link(three, referral, question, *invite):
     async def write():
         to = await bea.inside.env.store.read(lambda db: finding.note_answers.find_addressee(db, referral))
         made = await finding.note_answers._enclosures.sign(f"# Connect\n\n{link}", {}, to.person)
-        await finding.note_answers.write_comment(referral, to, "Shall we?", Enclosed(made, introduces=True))
+        await finding.note_answers.write_comment(
+            referral, to, "Shall we?", SignedEnclosure(made, introduces=True)
+        )
 
     Background.current().run(write())
     settle()

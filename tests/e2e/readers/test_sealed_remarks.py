@@ -162,7 +162,7 @@ async def test_what_came_before_a_restart_is_passed_on_after_it(tmp_path: Path) 
     async with bruno.running() as b, chiara.running() as c:
         async with anna.running() as a:
             # As if the daemon ended between the two.
-            a.library.remark_relay._is_due = lambda db: False  # type: ignore[method-assign]
+            a.library.remark_relay._has_pending_work = lambda db: False  # type: ignore[method-assign]
             await trust(a, b, c)
             await trust(b, a)
             await trust(c, a)

@@ -179,7 +179,7 @@ async def test_an_item_for_a_person_called_public_is_not_shown_as_public(tmp_pat
     async with anna.running() as a, other.running():
         await befriend(anna, other)
         await note(anna, "For one", "Public")
-        [item] = (await a.library.items.listed(ListFilter())).items
+        [item] = (await a.library.items.list_items(ListFilter())).items
         assert item.audience.startswith("did:key:")
 
 

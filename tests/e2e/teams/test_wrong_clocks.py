@@ -155,12 +155,14 @@ async def test_pages_from_the_far_future_are_listed_last(tmp_path: Path) -> None
         await anna.stop()
         bruno.offset, cursor = 0, None
         for title in ("Today", "Latest", "Later"):
-            found = await bruno.daemon.library.items.listed(ListFilter(limit=1, cursor=cursor))
+            found = await bruno.daemon.library.items.list_items(ListFilter(limit=1, cursor=cursor))
             assert [item.title for item in found.items] == [title]
             cursor = found.cursor
         assert cursor is None
-        changes = partial(bruno.daemon.library.collections.changes, TreeRequest(CIRCLE), since=None, limit=1)
-        recent = [(await changes(skip=skip)).found[0] for skip in range(3)]
+        changes = partial(
+            bruno.daemon.library.collections.recent_changes, TreeRequest(CIRCLE), since=None, limit=1
+        )
+        recent = [(await changes(skip=skip)).entries[0] for skip in range(3)]
         assert [entry.title for entry in recent] == ["Today", "Latest", "Later"]
         await change(bruno, recent[2].id, "Later", "Later\n\nEdited.")
         async with browser_of(bruno.daemon) as browser:

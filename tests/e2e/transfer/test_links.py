@@ -194,7 +194,7 @@ async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path
         await settle()
         assert readable(person) == {"Nets", "Boats", "Tides", *(() if person is bruno else ("Diary",))}
         items, found = person.daemon.library.items, set()
-        for one in (await items.listed(ListFilter())).items:
+        for one in (await items.list_items(ListFilter())).items:
             item = await items.show(one.id, fetch=True, timeout_s=9)
             found |= {(item.title, other.title) for other in item.linked}
         return found

@@ -26,7 +26,9 @@ async def test_lines_are_appended_to_an_old_note_which_keeps_its_date(tmp_path: 
             (None, "2018"): 0,
         }
         for (first, last), count in periods.items():
-            assert len((await items.listed(ListFilter(dated_from=first, dated_until=last))).items) == count
+            assert (
+                len((await items.list_items(ListFilter(dated_from=first, dated_until=last))).items) == count
+            )
             asked = QueryRequest("oats", scope=Scope.LOCAL, dated_from=first, dated_until=last)
             *_, final = [update async for update in ann.finding.queries.query(asked)]
             assert len(final.result.hits) == count

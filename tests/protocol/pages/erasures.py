@@ -21,8 +21,8 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import ENDINGS, Body, Item, Record, Unknown
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.gaps import GAP
-from pknd.library.publishing.next_version import with_lasting
-from pknd.library.versions.successors import replaced_by
+from pknd.library.publishing.next_version import with_inherited_fields
+from pknd.library.versions.successors import order_replaced_ids
 from pknd.storage.store.records.lookup import StoredRecord
 from tests.protocol.pages.members import ADMIN, CIRCLE, Member, payload_of, person
 from tests.support.people import NOW
@@ -206,10 +206,12 @@ class ErasureHistory:
         older = sorted(
             (held[cid] for cid in near), key=lambda version: (version.time, version.id), reverse=True
         )
-        replaces = replaced_by([StoredRecord(0, version, 0, False, True, b"") for version in older], bases)
+        replaces = order_replaced_ids(
+            [StoredRecord(0, version, 0, False, True, b"") for version in older], bases
+        )
         if not (marks or machine.is_on_04):
             marks = {"cleaned": inherited_erasure_level(replaces, held.values(), machine.known) or None}
-        body = with_lasting(Item("Router", payload=payload_of(text), **marks), state, self.now)
+        body = with_inherited_fields(Item("Router", payload=payload_of(text), **marks), state, self.now)
         version = self._write(machine, "page", body, text, replaces=replaces)
         assert state_after_version(state, version, held, machine.known) in (None, machine.state), (
             "the short way differs"

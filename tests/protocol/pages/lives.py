@@ -18,8 +18,8 @@ from pkn_protocol.records.model import Body, Item, Record, Unknown
 from pkn_protocol.records.places import Placement, placement_fields, read_placement
 from pkn_protocol.text.ancestry import versions_in_plan
 from pkn_protocol.text.merge import count_conflicts
-from pknd.library.publishing.next_version import time_after, with_lasting
-from pknd.library.versions.successors import replaced_by
+from pknd.library.publishing.next_version import time_after, with_inherited_fields
+from pknd.library.versions.successors import order_replaced_ids
 from pknd.storage.store.records.lookup import StoredRecord
 from tests.protocol.pages.members import ADMIN, CIRCLE, Departure, Member, payload_of, person
 from tests.support.people import NOW
@@ -121,12 +121,12 @@ class Life:
         state, known = member.state, member.known
         near = {cid for base in bases for cid in (base, *member.held[base].replaces)} & member.held.keys()
         older = sorted((member.held[cid] for cid in near), key=lambda one: (one.time, one.id), reverse=True)
-        replaces = replaced_by([StoredRecord(0, one, 0, False, True, b"") for one in older], bases)
+        replaces = order_replaced_ids([StoredRecord(0, one, 0, False, True, b"") for one in older], bases)
         replaces = replaces[: max(self.most_links, len(bases))]
         others = [member.held[cid].time for cid in state.heads if cid not in replaces]
         time = time_after(self.now + member.clock_offset, [*others, state.position.time])
         body = Item(state.text_merge.title, payload=payload_of(text, self.kind), path=path or state.path)
-        body = body if member.is_old else with_lasting(body, state, time)
+        body = body if member.is_old else with_inherited_fields(body, state, time)
         current = dict(member.held)
         record = self._write(member, self.kind, body, text, time=time, replaces=replaces)
         if not member.is_old:

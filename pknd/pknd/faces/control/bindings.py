@@ -55,7 +55,7 @@ from pknd.faces.control.requests import number_of, read_arguments
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.reading.shelf import TEMPLATES
+from pknd.library.reading.shelf import TEMPLATES_FOLDER
 
 _MAX_REMEMBERED_BASES = 1_000
 _Written = TypeVar("_Written", items.Published, remarks.Remark)
@@ -143,7 +143,7 @@ def _items(router: Router, to: Services) -> None:
 
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
         detail = await to.library.items.show(
-            await to.library.items.ref_in_trash(ref) if asked.trash else ref,
+            await to.library.items.resolve_trashed_title(ref) if asked.trash else ref,
             fetch=asked.fetch,
             timeout_s=_seconds(asked),
             hidden=asked.hidden,
@@ -151,7 +151,7 @@ def _items(router: Router, to: Services) -> None:
             page=asked.page,
         )
         bases.note(detail)
-        detail = await to.library.remarks.quotes.placed(detail)
+        detail = await to.library.remarks.quotes.locate_quotes(detail)
         if asked.hidden:
             return detail
         comments = (replace(one, text=without_comments(one.text)) for one in detail.comments)
@@ -170,7 +170,7 @@ def _items(router: Router, to: Services) -> None:
         return to.library.editing.merge(ref, asked, timeout_s=_seconds(wait))
 
     def changes(ref: str, asked: pages.Comparison) -> Awaitable[pages.Changes]:
-        return to.library.editing.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
+        return to.library.editing.compare_versions(ref, asked.before, asked.after, timeout_s=_seconds(asked))
 
     async def located(writing: Awaitable[_Written]) -> _Written:
         written = await writing
@@ -195,13 +195,13 @@ def _items(router: Router, to: Services) -> None:
     bind(work.RETRACT_ALL, to.library.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
     bind(comments.DECLINE, to.library.editing.decline)
-    bind(readers.CHANGE_READERS, to.library.readers.change)
+    bind(readers.CHANGE_READERS, to.library.audience_changer.change)
     bind(pages.CUT, lambda ref, asked: located(to.library.editing.cut(ref, asked)))
     bind(shelf.FROM_TEMPLATE, lambda ref, asked: located(to.library.templates.publish(ref, asked)))
     bind(pages.CHANGES, changes)
     bind(pages.DROP_HISTORY, to.library.items.old_versions.drop)
-    bind(pages.PLAN_DROP, to.library.items.old_versions.lost_notes)
-    bind(comments.COMMENT, to.library.items.comment)
+    bind(pages.PLAN_DROP, to.library.items.old_versions.preview_drop)
+    bind(comments.COMMENT, to.library.items.show_comment)
     bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.library.remarks.comment(ref, asked)))
     bind(enclosures.PREVIEW_ENCLOSURE, to.finding.note_answers.preview)
     bind(enclosures.ENCLOSE, lambda ref, asked: located(to.finding.note_answers.send(ref, asked)))
@@ -209,7 +209,7 @@ def _items(router: Router, to: Services) -> None:
     bind(remarks.RATE, lambda ref, asked: to.library.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.library.remarks.rate(ref, None))
     bind(remarks.TAG, to.library.remarks.tag)
-    bind(recognition.AGAIN, to.library.recognition.again)
+    bind(recognition.AGAIN, to.library.recognition.recognise_again)
     bind(recognition.CORRECT, to.library.corrections.correct)
     bind(remarks.SHARE, to.finding.referrals.share)
     bind(questions.QUESTIONS, to.finding.questions.list_questions)
@@ -226,30 +226,36 @@ def _shelf(router: Router, to: Services) -> None:
 
     bind = router.bind
     bind(shelf.PINNED, lambda circle: listed(to.library.shelf.pinned(circle)))
-    bind(shelf.PIN, lambda ref: to.library.shelf.pin(ref, wanted=True))
-    bind(shelf.UNPIN, lambda ref: to.library.shelf.pin(ref, wanted=False))
+    bind(shelf.PIN, lambda ref: to.library.shelf.set_pinned(ref, enabled=True))
+    bind(shelf.UNPIN, lambda ref: to.library.shelf.set_pinned(ref, enabled=False))
     bind(shelf.TEMPLATES, lambda circle: listed(to.library.shelf.templates(circle)))
-    bind(shelf.SET_TEMPLATE, lambda ref: to.library.shelf.pin(ref, wanted=True, among=TEMPLATES))
-    bind(shelf.UNSET_TEMPLATE, lambda ref: to.library.shelf.pin(ref, wanted=False, among=TEMPLATES))
+    bind(
+        shelf.SET_TEMPLATE,
+        lambda ref: to.library.shelf.set_pinned(ref, enabled=True, mark_folder=TEMPLATES_FOLDER),
+    )
+    bind(
+        shelf.UNSET_TEMPLATE,
+        lambda ref: to.library.shelf.set_pinned(ref, enabled=False, mark_folder=TEMPLATES_FOLDER),
+    )
     bind(shelf.FAVOURITES, lambda: listed(to.library.shelf.favourites()))
-    bind(shelf.SET_FAVOURITE, lambda ref: to.library.shelf.star(ref, wanted=True))
-    bind(shelf.UNSET_FAVOURITE, lambda ref: to.library.shelf.star(ref, wanted=False))
+    bind(shelf.SET_FAVOURITE, lambda ref: to.library.shelf.set_favourite(ref, enabled=True))
+    bind(shelf.UNSET_FAVOURITE, lambda ref: to.library.shelf.set_favourite(ref, enabled=False))
 
 
 def _signing(router: Router, to: Services) -> None:
     bind = router.bind
-    bind(sign_offs.TO_READ, to.library.sign_offs.to_read)
-    bind(sign_offs.RECORD, to.library.sign_offs.record)
-    bind(sign_offs.ASK, to.library.sign_offs.ask)
+    bind(sign_offs.TO_READ, to.library.sign_offs.inbox_requests)
+    bind(sign_offs.RECORD, to.library.sign_offs.report)
+    bind(sign_offs.ASK, to.library.sign_offs.ask_to_read)
     bind(sign_offs.REMIND, to.library.sign_offs.remind)
-    bind(sign_offs.END_REQUEST, to.library.sign_offs.end)
-    bind(sign_offs.TO_SIGN, to.library.sign_offs.to_sign)
-    bind(sign_offs.NOTE_SHOWN, to.library.sign_offs.note_shown)
+    bind(sign_offs.END_REQUEST, to.library.sign_offs.end_request)
+    bind(sign_offs.TO_SIGN, to.library.sign_offs.find_text_to_sign)
+    bind(sign_offs.NOTE_SHOWN, to.library.sign_offs.mark_read)
     bind(sign_offs.SIGN, to.library.sign_offs.sign)
     bind(sign_offs.APPROVE, to.library.sign_offs.approve)
-    bind(sign_offs.CHANGES_SINCE, to.library.sign_offs.changes)
-    bind(sign_offs.TABLE, to.library.sign_offs.table)
-    bind(sign_offs.PROOF, to.library.sign_offs.proof)
+    bind(sign_offs.CHANGES_SINCE, to.library.sign_offs.changes_since_signed)
+    bind(sign_offs.TABLE, to.library.sign_offs.export_table)
+    bind(sign_offs.PROOF, to.library.sign_offs.export_proof)
 
 
 def _finding(router: Router, to: Services) -> None:
@@ -261,9 +267,9 @@ def _finding(router: Router, to: Services) -> None:
     bind = router.bind
     bind(collections.TREE, to.library.collections.tree)
     bind(collections.MOVE, to.library.collections.move)
-    bind(summaries.ITEMS, to.library.items.listed)
+    bind(summaries.ITEMS, to.library.items.list_items)
     bind(bookmarks.BOOKMARKS, to.library.items.bookmarks)
-    bind(drafts.DRAFTS, to.library.drafts.listed)
+    bind(drafts.DRAFTS, to.library.drafts.list_all)
     bind(drafts.DISCARD_DRAFT, to.library.drafts.discard)
     bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
     bind(titles.TITLES, to.library.items.titles)
@@ -335,7 +341,7 @@ def _people(router: Router, to: Services) -> None:
     bind(people.PEOPLE, to.social.people.people)
     bind(people.PERSON, to.social.people.person)
     bind(people.READABLE, to.social.people.readable)
-    bind(readers.MAKE_PRIVATE, to.library.notebook.make_private)
+    bind(readers.MAKE_PRIVATE, to.library.trusted_notes.make_private)
     bind(people.TRUST, lambda ref, asked: to.social.people.trust(ref, petname=asked.petname))
     bind(people.UNTRUST, to.social.people.untrust)
     bind(people.BLOCK, to.social.people.block)
@@ -366,7 +372,7 @@ def _network(router: Router, to: Services) -> None:
     router.bind_any(people.CONNECT, to.network.directory.connect, whole=False)
     bind(devices.DEVICES, to.network.devices.devices)
     bind(devices.INVITE_DEVICE, to.network.device_invitations.invite_device)
-    bind(devices.DUPLICATES, to.library.duplicates.duplicates)
+    bind(devices.DUPLICATES, to.library.duplicates.find_duplicates)
     bind(devices.RENAME_DEVICE, lambda ref, asked: to.network.devices.rename_device(ref, asked.name))
     bind(device_removal.REMOVE_DEVICE, to.network.device_removal.remove_device)
     bind(invitations.INVITATIONS, to.network.invitations.list_invitations)

@@ -273,7 +273,7 @@ class Face:
             "guest_is_late": GUEST_IS_LATE,
             "marked": signs.marked,
             "hue": signs.hue,
-            "drafted": services.library.drafts.items,
+            "drafted": services.library.drafts.drafted_items,
             "circle_names": services.library.collections.circle_names,
             "notifications": services.notifications,
             "left_teams": self.left_teams,

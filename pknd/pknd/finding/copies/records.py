@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.leads import MAX_LEADS_BYTES
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, STRANGER_BYTES, Caps
-from pknd.library.versions.item_text import held_versions, whole_history
+from pknd.library.versions.item_text import load_full_history, load_versions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.audience_changes import notice_of
@@ -98,7 +98,7 @@ def state_records(
     item, copy = main_version.item_id, copy_of(db, main_version.item_id)
 
     def load_sendable(ids: Collection[Cid]) -> list[Record]:
-        public = (version.record for version in held_versions(db, ids) if version.shown and not version.scope)
+        public = (version.record for version in load_versions(db, ids) if version.shown and not version.scope)
         return [record for record in public if record.author in authors or (copy and copy.covers(record))]
 
     heads = load_sendable(state_of(db, item).heads)[:_MAX_HEADS]
@@ -107,7 +107,7 @@ def state_records(
         [first for first in load_sendable([item]) if first.kind == "page"],
     )
     if len(heads) > 1:
-        history = whole_history(db, item)
+        history = load_full_history(db, item)
         between = (
             history.upto(head_ids)
             - history.ancestors_of(history.common_ancestors([[cid] for cid in head_ids]))

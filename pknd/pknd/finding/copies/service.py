@@ -40,7 +40,7 @@ from pknd.finding.copies.suppliers import (
 from pknd.finding.search.peers.peer_query import decode_valid_records
 from pknd.finding.search.peers.recent_hits import HitSource, RecentHits
 from pknd.library.references import find_item, id_range
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
@@ -250,7 +250,7 @@ class Copies:
         await self.refresh_copy(item)
         wording = (await read(partial(state_of, item=item))).text_merge
         ids = (*wording.merged, *wording.awaited) if was_readable else ()
-        for new_version in await read(partial(held_versions, ids=ids)):
+        for new_version in await read(partial(load_versions, ids=ids)):
             if (payload := body_of(new_version.record).payload) and payload.size <= MAX_RELAYED_BYTES:
                 # Without room, the next reading says so.
                 with suppress(DomainError):

@@ -10,7 +10,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Share
 from pknd.finding.copies.records import is_synced
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decoded, get
 from pknd.storage.store.records.states import current_version, state_of
@@ -89,7 +89,7 @@ def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Fet
 
 def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[FetchPlan]:
     """List the missing items that an item's text and comments link."""
-    heads = [head.record for head in held_versions(db, state_of(db, item).heads)]
+    heads = [head.record for head in load_versions(db, state_of(db, item).heads)]
     rows = db.execute(f"SELECT named, id {_FROM_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MAX_TEXTS))
     links = dict(rows.fetchall()) | {cid: head.id for head in heads for cid in body_of(head).links}
     return [

@@ -42,7 +42,7 @@ from pknd.finding.news.watched_changes import WatchedChanges, WatchEffect
 from pknd.finding.search.matching.answering import is_enclosed
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
-from pknd.library.reading.summaries import Holders, fields_of, summary_of
+from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -129,7 +129,7 @@ class NewsCollector:
         self,
         env: Environment,
         people: CurrentView,
-        holders: Callable[[], Holders],
+        holders: Callable[[], SourceDevices],
         may_know: Callable[[sqlite3.Connection, StoredRecord], bool],
         matchers: MatcherFactory,
     ) -> None:
@@ -416,6 +416,6 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, only_versions
 
 
 def _build_match(
-    db: sqlite3.Connection, stored: StoredRecord, view: PeopleView, holders: Holders, *, confirmed: bool
+    db: sqlite3.Connection, stored: StoredRecord, view: PeopleView, holders: SourceDevices, *, confirmed: bool
 ) -> WatchMatch:
-    return WatchMatch(**fields_of(summary_of(db, stored, view, holders)), confirmed=confirmed)
+    return WatchMatch(**summary_fields(summary_of(db, stored, view, holders)), confirmed=confirmed)

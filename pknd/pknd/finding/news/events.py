@@ -29,7 +29,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import ENDED_MOVED, ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
-from pknd.library.versions.item_text import held_versions, whole_history
+from pknd.library.versions.item_text import load_full_history, load_versions
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.records.audience_changes import shown_item_of
 from pknd.storage.store.records.drops import drops_of
@@ -82,7 +82,7 @@ def detect_late_version(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> 
         return NewsEvent(ERASURE_LATE, version.author)
     later_versions = (
         stored.record
-        for stored in held_versions(
+        for stored in load_versions(
             db, state.late_versions[: state.late_versions.index(version.id)][-REPLACES:]
         )
     )
@@ -94,7 +94,7 @@ def detect_late_version(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> 
     if me not in authors_of(version):
         return NewsEvent(LATE, version.author)
     # The drops may still be on their way.
-    erasers = [drop.record for drop in erasures] or [head.record for head in held_versions(db, state.heads)]
+    erasers = [drop.record for drop in erasures] or [head.record for head in load_versions(db, state.heads)]
     return NewsEvent(OWN_LATE, erasers[-1].author)
 
 
@@ -118,7 +118,7 @@ def _edits_erased_text(db: sqlite3.Connection, version: Record, me: AuthorId) ->
     drops = [drop for drop in drops_of(db, version.item_id) if drop.record.author == me]
     if not drops:
         return False
-    history = whole_history(db, version.item_id)
+    history = load_full_history(db, version.item_id)
     past = history.upto([version.id])
 
     def is_missed(drop: Drop) -> bool:
@@ -139,7 +139,7 @@ def _detect_revival(
     trash = state.trash
     if record.is_item and _follows_later_edit(db, record, trash.heads):
         return None
-    history = whole_history(db, state.item)
+    history = load_full_history(db, state.item)
     if trash.author is None or not set(trash.heads) <= history.versions.keys() | history.dropped:
         return None
     trashed = history.upto(trash.heads)
@@ -164,9 +164,9 @@ def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequen
 
     This recognises most edits of a page that came back from the trash, without loading its history.
     """
-    heads = held_versions(db, trashed)
+    heads = load_versions(db, trashed)
     last_number = max((number_of(db, head.record) for head in heads), default=0)
-    parents = held_versions(db, version.replaces[:1])
+    parents = load_versions(db, version.replaces[:1])
     return len(heads) == len(trashed) and any(
         number_of(db, parent.record) > last_number for parent in parents
     )

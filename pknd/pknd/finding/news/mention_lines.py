@@ -33,7 +33,7 @@ def mention_line_in_page(
 def _mention_line_in_version(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, version: StoredRecord
 ) -> str:
-    own_name = MentionIndex(view, (), version.record.audience or "").public(view.me)
+    own_name = MentionIndex(view, (), version.record.audience or "").public_name(view.me)
     slot: Slot[str] = _LINE_CACHE.slot((view.me, version.record.id), stamp=own_name)
     if slot.value is not None:
         return slot.value
@@ -45,16 +45,16 @@ def find_mention_line(view: PeopleView, stored: StoredRecord, text: str) -> str:
     """Return the first line of a record's text that mentions the user, without the marks of Markdown."""
     if not isinstance(body := stored.record.body, Item | Comment) or view.me not in body.mentions:
         return ""
-    mentions = MentionIndex(view, body.mentions, stored.record.audience or "").in_text(text)
+    mentions = MentionIndex(view, body.mentions, stored.record.audience or "").find_mentions(text)
     if (name := next((mention for mention in mentions if mention.people == (view.me,)), None)) is None:
         return ""
-    end = name.start + len(name.written)
+    end = name.start + len(name.text)
     before = text[max(0, name.start - _CONTEXT_CHARS) : name.start].rpartition("\n")[2]
     after = text[end : end + _CONTEXT_CHARS].partition("\n")[0]
-    line = " ".join(plain_prose(before + name.written + after).split())
+    line = " ".join(plain_prose(before + name.text + after).split())
     if (
         len(line) > MAX_LINE_CHARS
-        and (start := line.find(" ".join(name.written.split())) - _CHARS_BEFORE_NAME) > 0
+        and (start := line.find(" ".join(name.text.split())) - _CHARS_BEFORE_NAME) > 0
     ):
         line = "…" + line[max(start, line.find(" ", start, start + _CHARS_BEFORE_NAME) + 1) :]
     return line if len(line) <= MAX_LINE_CHARS else line[: MAX_LINE_CHARS - 1] + "…"

@@ -14,8 +14,8 @@ from pkn_protocol.records.referrals import CLOSED
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
 from pknd.finding.news.addressed import ends_solved_mark
-from pknd.library.remarks.views import comments_of, shares_of
-from pknd.library.versions.history import named
+from pknd.library.remarks.views import describe_comments, describe_shares
+from pknd.library.versions.history import identify_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.version_list import VersionIds
@@ -43,7 +43,7 @@ def describe_remark(
     """
     match remark.record.body:
         case model.Comment(parent_id, mark=mark):
-            [comment] = comments_of(db, [remark], view, versions=VersionIds(db, remark.record.item_id))
+            [comment] = describe_comments(db, [remark], view, versions=VersionIds(db, remark.record.item_id))
             kind = "answer" if versions[0].record.kind == "question" else "comment"
             if comment.reply_to is not None:
                 parent = get(db, parent_id)
@@ -64,7 +64,7 @@ def describe_remark(
         case model.Rating(_, value):
             return RemarkDetails("rating", _as_comment(remark, f"{value} of 5", view), rating=value)
         case model.Share(_, note):
-            [shared] = shares_of([remark], view)
+            [shared] = describe_shares([remark], view)
             return RemarkDetails("share", _as_comment(remark, note, view), shared)
     raise TypeError(f"a {remark.record.kind} is no news")
 
@@ -72,4 +72,4 @@ def describe_remark(
 def _as_comment(remark: StoredRecord, text: str, view: PeopleView) -> Comment:
     """Present a rating or share as a comment that says `text`, for clients that understand only comments."""
     record = remark.record
-    return Comment(cid_text(record.id), *named(view, record.author), record.time, text)
+    return Comment(cid_text(record.id), *identify_person(view, record.author), record.time, text)

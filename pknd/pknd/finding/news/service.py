@@ -45,8 +45,8 @@ from pknd.finding.news.remarks import NO_REMARK, describe_remark
 from pknd.finding.news.unread_list import UnreadNewsCache
 from pknd.finding.news.watching import list_watched
 from pknd.formats.capture.syntax.marks import plain_markdown
-from pknd.library.reading.summaries import Holders, summary_of
-from pknd.library.versions.item_text import read_wording
+from pknd.library.reading.summaries import SourceDevices, summary_of
+from pknd.library.versions.item_text import read_merged_text
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -87,7 +87,7 @@ class NewsFeed:
         env: Environment,
         people: CurrentView,
         collector: NewsCollector,
-        holders: Callable[[], Holders],
+        holders: Callable[[], SourceDevices],
         load_read_requests: Callable[[], Awaitable[ToRead]] | None = None,
         describe_passing: Callable[
             [sqlite3.Connection, StoredRecord], Passing | None
@@ -309,7 +309,7 @@ class NewsFeed:
             self._collector.remove_watcher(watcher)
 
     def _describe_entry(
-        self, db: sqlite3.Connection, entry: Unseen, count: int, view: PeopleView, holders: Holders
+        self, db: sqlite3.Connection, entry: Unseen, count: int, view: PeopleView, holders: SourceDevices
     ) -> NewsLine:
         """Describe an unread entry, and for a question also who may answer it."""
         line = _build_line(db, self._env.store.files, entry, count, view, holders)
@@ -404,7 +404,12 @@ def _latest_people_time(news: News, default: int) -> int:
 
 
 def _build_line(
-    db: sqlite3.Connection, files: BlockFiles, entry: Unseen, count: int, view: PeopleView, holders: Holders
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    entry: Unseen,
+    count: int,
+    view: PeopleView,
+    holders: SourceDevices,
 ) -> NewsLine:
     stored = get_row(db, entry.rowid)
     if stored is None:
@@ -486,7 +491,7 @@ def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int
 def _count_wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
     """Count the conflicting versions that a reader must choose between, except those not yet received."""
     wording = state.text_merge
-    text = read_wording(db, files, wording) if len(wording.merged) > 1 else None
+    text = read_merged_text(db, files, wording) if len(wording.merged) > 1 else None
     return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.unmerged)
 
 

@@ -15,7 +15,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.finding.news.folder_moves import FolderMove, moves_since
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.news.watched import (
     Target,
@@ -191,7 +191,7 @@ def has_items(db: sqlite3.Connection, folder: Target, *, also_trashed: bool = Fa
 def _previous_version_number(db: sqlite3.Connection, version: StoredRecord) -> int:
     if version.record.item is None:
         return 0
-    parents = held_versions(db, version.record.replaces)
+    parents = load_versions(db, version.record.replaces)
     return max(
         (number_of(db, parent.record) for parent in parents),
         default=max(number_of(db, version.record) - 1, 1),

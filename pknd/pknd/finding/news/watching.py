@@ -15,7 +15,7 @@ from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.finding.news.watched_changes import folder_targets, has_items, page_targets
-from pknd.library.editing.moves import no_folder
+from pknd.library.editing.moves import no_such_folder_error
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import audience_label, find_circle
@@ -81,7 +81,7 @@ class WatchList:
             row = existing or WatchedRow(target, now, is_local=True)
             if (watch := _describe_watch(db, view, row, now)) is None:
                 if target.item is None:
-                    raise no_folder(target.path)
+                    raise no_such_folder_error(target.path)
                 raise DomainError(ErrorCode.CONFLICT, "it is erased, or you have left its team")
             put_watched(db, row)
             return watch

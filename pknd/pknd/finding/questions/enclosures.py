@@ -26,8 +26,8 @@ from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.traces.removal import without_traces
 from pknd.library.contents.reader import ContentReader
-from pknd.library.links.targets import named_item
-from pknd.library.publishing.attachments import attachments_of
+from pknd.library.links.targets import item_id_in_link
+from pknd.library.publishing.attachments import plan_attachments
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
@@ -56,7 +56,7 @@ def picture_size(record: Record) -> int | None:
 
 def _find_embedded_pictures(text: str) -> dict[str, Cid]:
     links = {link.target: None for link, _, is_embedded in find_local_links(text) if is_embedded}
-    return {link: cid for link in links if (cid := named_item(link))}
+    return {link: cid for link in links if (cid := item_id_in_link(link))}
 
 
 class Enclosures:
@@ -97,7 +97,7 @@ class Enclosures:
 
     async def read_content(self, version: StoredRecord) -> tuple[str, bytes]:
         """Read the type and the bytes of a version, without camera data."""
-        await self._contents.need(version, FETCH_TIMEOUT_SECONDS)
+        await self._contents.require(version, FETCH_TIMEOUT_SECONDS)
         content = await self._contents.payload(exact_ref(version.record), timeout_s=FETCH_TIMEOUT_SECONDS)
         data = b"".join([chunk async for chunk in content.chunks])
         return content.media_type, await asyncio.to_thread(without_traces, data)
@@ -156,7 +156,7 @@ class Enclosures:
             return []
         # The writer may go offline soon, so all downloads begin at once.
         for picture in pictures.values():
-            await self._contents.bring(picture, 0)
+            await self._contents.download(picture, 0)
         if speaker is None:
             speaker = public_name(self._publisher.people, writer)
             text += f"\n\n*Written by {speaker}.*"
@@ -210,9 +210,13 @@ class Enclosures:
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
             if (version := current_version(db, note)) is None:
                 return []
-            files = [file for file in attachments_of(db, [note], self._publisher.people) if file.now is None]
+            files = [
+                file
+                for file in plan_attachments(db, [note], self._publisher.people)
+                if file.new_audience is None
+            ]
             drafts = (
-                retraction_draft(file.audience, file.held.record.item_id, *file.preconditions)
+                retraction_draft(file.audience, file.stored.record.item_id, *file.preconditions)
                 for file in files
             )
             return [retraction_draft(version.record.audience, note), *drafts]

@@ -23,8 +23,8 @@ from pknd.finding.questions.enclosures import DEBOUNCE_SECONDS, Enclosures
 from pknd.finding.questions.note_answers import Addressee, NoteAnswers
 from pknd.finding.questions.public_names import public_name
 from pknd.library.references import find_record
-from pknd.library.remarks.onward import is_meant_for
-from pknd.library.remarks.service import Enclosed, Remarks
+from pknd.library.remarks.onward import is_enclosure_recipient
+from pknd.library.remarks.service import RemarkService, SignedEnclosure
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.team_membership import question
 from pknd.social.trust.audiences import audience_label
@@ -53,7 +53,7 @@ class Introductions:
         env: Environment,
         social: SocialWing,
         network: NetworkWing,
-        remarks: Remarks,
+        remarks: RemarkService,
         note_answers: NoteAnswers,
         enclosures: Enclosures,
     ) -> None:
@@ -63,7 +63,7 @@ class Introductions:
 
     async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
         """Accept the offer `ref`, or make one below a passed-on question, answer or reply."""
-        record = (await self._env.store.read(partial(find_record, typed=ref))).record
+        record = (await self._env.store.read(partial(find_record, ref=ref))).record
         body, view = record.body, self._social.people.view
         if (
             isinstance(body, Comment)
@@ -72,7 +72,7 @@ class Introductions:
             and body.speaker
             and record.author != view.me
         ):
-            if not await self._env.store.read(partial(is_meant_for, person=view.me, copy=record)):
+            if not await self._env.store.read(partial(is_enclosure_recipient, person=view.me, copy=record)):
                 raise DomainError(
                     ErrorCode.CONFLICT, "this offer is for another person", "make one of your own"
                 )
@@ -118,7 +118,7 @@ class Introductions:
             f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
             f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
         )
-        enclosed = Enclosed(
+        enclosed = SignedEnclosure(
             await self._enclosures.sign(text, {}, addressee.person, parse_cid(addressee.question)),
             introduces=True,
         )

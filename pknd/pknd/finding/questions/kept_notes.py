@@ -19,11 +19,11 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.referrals import SOLVED
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import Enclosures
-from pknd.library.publishing.preconditions import Precondition, goes_on, same_result
+from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased, same_result
 from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.references import find_record
-from pknd.library.remarks.answer_notes import keeping_problem
-from pknd.library.remarks.service import Remarks
+from pknd.library.remarks.answer_notes import reason_cannot_keep
+from pknd.library.remarks.service import RemarkService
 from pknd.social.trust.audiences import readers_in_words
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.conversations import has_ended, kept_copies, read_side
@@ -43,7 +43,7 @@ class _KeepingPlan(NamedTuple):
 
 class KeptNotes:
     def __init__(
-        self, env: Environment, publisher: Publisher, remarks: Remarks, enclosures: Enclosures
+        self, env: Environment, publisher: Publisher, remarks: RemarkService, enclosures: Enclosures
     ) -> None:
         self._store = env.store
         self._publisher = publisher
@@ -64,11 +64,11 @@ class KeptNotes:
         if solution and solution.comment_id == plan.answer.post.comment_id and not request.text:
             if signed_drafts:
                 await self._publisher.commit(signed_drafts)
-            remark = self._remarks.told(note, plan.question, unchanged=not signed_drafts)
+            remark = self._remarks.build_reply(note, plan.question, unchanged=not signed_drafts)
         else:
             mark = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
             remark = await self._remarks.comment(
-                cid_text(plan.answer.post.comment_id), mark, beside=signed_drafts
+                cid_text(plan.answer.post.comment_id), mark, extra_versions=signed_drafts
             )
         readers = readers_in_words(self._publisher.people, audience)
         notice = f"the note {body_of(note).title!r} is kept for {readers}"
@@ -82,7 +82,7 @@ class KeptNotes:
         answer = thread_of(side).get(name_of(record))
         if question is None or question.record.kind != "question" or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer's note can be kept", "name the answer")
-        problem = keeping_problem(db, view, side, answer)
+        problem = reason_cannot_keep(db, view, side, answer)
         note = answer.enclosure
         if problem or note is None:
             raise DomainError(
@@ -94,5 +94,10 @@ class KeptNotes:
             raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
         is_unchanged = same_result(db, lambda db: (has_ended(db, note), len(kept_copies(db, note, view.me))))
         return _KeepingPlan(
-            question, side, answer, note, existing_copy, (goes_on(state_of(db, side.item)), is_unchanged)
+            question,
+            side,
+            answer,
+            note,
+            existing_copy,
+            (not_ended_or_erased(state_of(db, side.item)), is_unchanged),
         )

@@ -35,13 +35,13 @@ from pknd.finding.questions.snapshots import (
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.traces.removal import is_cleanable
-from pknd.library.contents.payloads import keeps_place
+from pknd.library.contents.payloads import retains_location
 from pknd.library.items import Items
 from pknd.library.links.mentions import without_petnames
-from pknd.library.links.targets import named_item
-from pknd.library.remarks.answer_notes import KEEPING_READERS
+from pknd.library.links.targets import item_id_in_link
+from pknd.library.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.library.remarks.onward import OtherSide, read_other_side
-from pknd.library.remarks.service import Enclosed, Remarks, check_secret
+from pknd.library.remarks.service import RemarkService, SignedEnclosure, check_no_secret
 from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import readers_in_words
 from pknd.social.trust.own_circles import PUBLIC
@@ -91,7 +91,7 @@ class NoteAnswers:
         env: Environment,
         people: CurrentView,
         items: Items,
-        remarks: Remarks,
+        remarks: RemarkService,
         enclosures: Enclosures,
         online_people: Callable[[], Collection[AuthorId]],
     ) -> None:
@@ -144,15 +144,17 @@ class NoteAnswers:
         if text != request.enclosure:
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
-        await asyncio.to_thread(check_secret, text, PUBLIC)
+        await asyncio.to_thread(check_no_secret, text, PUBLIC)
         signed_drafts = await self._enclosures.sign(
             text, pictures, addressee.person, parse_cid(addressee.question)
         )
         return await self.write_comment(
-            ref, addressee, request.text, Enclosed(signed_drafts, for_readers=request.for_readers)
+            ref, addressee, request.text, SignedEnclosure(signed_drafts, for_readers=request.for_readers)
         )
 
-    async def write_comment(self, ref: str, addressee: Addressee, text: str, enclosed: Enclosed) -> Remark:
+    async def write_comment(
+        self, ref: str, addressee: Addressee, text: str, enclosed: SignedEnclosure
+    ) -> Remark:
         name = "".join(char for char in addressee.name if char not in "[]\\`<%@")
         label = "An invitation" if enclosed.introduces else "A note"
         link = f"[{label} for {name}](pkn:{cid_text(enclosed.note)})"
@@ -162,7 +164,7 @@ class NoteAnswers:
     def find_addressee(self, db: sqlite3.Connection, ref: str) -> Addressee:
         """Find who gets an enclosure that answers a question or one of its comments. Raises DomainError."""
         view = self._people.view
-        state, question, reply_to = self._remarks.subject(db, ref, CommentRequest("", answer=True))
+        state, question, reply_to = self._remarks.find_target(db, ref, CommentRequest("", answer=True))
         other_side = read_other_side(db, view, question.record, reply_to)
         person = other_side.go_between if other_side else state.owner or question.record.author
         friend_name, problem = view.name(person)[0], None
@@ -196,7 +198,7 @@ class NoteAnswers:
             other_side,
             ", and ".join(readers) or "the question's readers",
             "" if person in self._online_people() else delay_warning,
-            can_be_kept=state.owner != view.me and audience in KEEPING_READERS,
+            can_be_kept=state.owner != view.me and audience in KEPT_NOTE_AUDIENCES,
         )
 
     async def _read_own_note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
@@ -232,7 +234,7 @@ class NoteAnswers:
         picture_ids, pictures, omissions = dict[str, str](), dict[str, StoredRecord](), list[str]()
         picture_previews, picture_names = list[EnclosedPicture](), set[str]()
         for link, is_embedded in dict.fromkeys(links):
-            cid = named_item(link) or named_item(f"pkn:{targets.get(link)}")
+            cid = item_id_in_link(link) or item_id_in_link(f"pkn:{targets.get(link)}")
             target = await self._store.read(partial(_find_current_version, cid=cid)) if cid else None
             name = body_of(target.record).title if target else link.strip("[]")
             if is_embedded:
@@ -272,7 +274,7 @@ class NoteAnswers:
             media_type, data = await self._enclosures.read_content(picture)
         except DomainError as error:
             return error.message
-        if await asyncio.to_thread(keeps_place, ParsedContent(ItemKind.FILE, "", media_type, data=data)):
+        if await asyncio.to_thread(retains_location, ParsedContent(ItemKind.FILE, "", media_type, data=data)):
             return "it tells where it was taken, and pkn cannot remove that"
         file = picture.record
         return EnclosedPicture(

@@ -36,8 +36,8 @@ from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
 from pknd.library.remarks.answer_notes import warn_of_lost_notes
-from pknd.library.remarks.conversation import conversation_of
-from pknd.library.remarks.service import Remarks
+from pknd.library.remarks.conversation import describe_conversation
+from pknd.library.remarks.service import RemarkService
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
@@ -82,7 +82,7 @@ class QuestionList:
         self,
         env: Environment,
         publisher: Publisher,
-        remarks: Remarks,
+        remarks: RemarkService,
         describe_passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None],
     ) -> None:
         self._env = env
@@ -228,7 +228,7 @@ class QuestionList:
     def _build_row(self, db: sqlite3.Connection, listed: _ListedQuestion, *, with_hints: bool) -> Question:
         view = self._publisher.people
         side = listed.side
-        conversation = conversation_of(db, view, side)
+        conversation = describe_conversation(db, view, side)
         is_waiting = question_status_of(side, view).is_unresolved and not conversation.skipped
         passing = self._describe_passing(db, listed.version) if is_waiting and with_hints else None
         answers = answers_on(side, view)

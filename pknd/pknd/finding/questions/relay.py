@@ -31,7 +31,12 @@ from pknd.finding.questions.public_names import public_name
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
-from pknd.library.publishing.preconditions import Precondition, WriteConflict, goes_on, same_result
+from pknd.library.publishing.preconditions import (
+    Precondition,
+    WriteConflict,
+    not_ended_or_erased,
+    same_result,
+)
 from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
@@ -194,7 +199,7 @@ class Relay:
             case CopyDuty():
                 return partial(self._commit_copy, duty, *self._draft_copy(db, duty, question))
             case ReportDuty():
-                draft = report_draft(duty, goes_on(state_of(db, duty.side.item)))
+                draft = report_draft(duty, not_ended_or_erased(state_of(db, duty.side.item)))
             case ForbidDuty():
                 audience = self._remark_audience(db, duty.side.item)
                 draft = retraction_draft(audience, duty.copy_id, extra=forbidding_fields(duty.original))
@@ -240,8 +245,8 @@ class Relay:
             after=earlier_copy.record.time if earlier_copy else 0,
             in_transaction=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
             preconditions=[
-                goes_on(state_of(db, question)),
-                goes_on(state_of(db, duty.via)),
+                not_ended_or_erased(state_of(db, question)),
+                not_ended_or_erased(state_of(db, duty.via)),
                 same_result(
                     db,
                     partial(_are_current, ids=(version, *([earlier_copy.record.id] if earlier_copy else ()))),

@@ -38,8 +38,8 @@ from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_with_state
 from pknd.library.remarks.onward import read_other_side
-from pknd.library.remarks.service import Remarks, check_secret, checked_text
-from pknd.library.versions.history import named
+from pknd.library.remarks.service import RemarkService, check_no_secret, validate_text
+from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -59,7 +59,7 @@ class Referrals:
         self,
         env: Environment,
         publisher: Publisher,
-        remarks: Remarks,
+        remarks: RemarkService,
         contents: ContentReader,
         expert_search: ExpertSearch,
     ) -> None:
@@ -80,7 +80,7 @@ class Referrals:
             return [] if owner == view.me else self._expert_search.find_answering_notes(db, question, own=own)
 
         def as_contributors(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
-            return tuple(Contributor(*named(view, key), own=False) for key in keys if key)
+            return tuple(Contributor(*identify_person(view, key), own=False) for key in keys if key)
 
         notes, takes_notes = (
             _as_matching_notes(find_notes(own=True)[:_MAX_NOTES]),
@@ -155,12 +155,12 @@ class Referrals:
                 raise DomainError(
                     ErrorCode.CONFLICT, "you have passed it on there, and it is in the trash", step
                 )
-            return self._remarks.told(referrals_by_audience[audience], stored, unchanged=True)
+            return self._remarks.build_reply(referrals_by_audience[audience], stored, unchanged=True)
         if len(referrals_by_audience) >= MAX_RECIPIENTS:
             message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
             raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
         if body_of(record).payload is not None:
-            await self._contents.need(stored, _FETCH_TIMEOUT_SECONDS)
+            await self._contents.require(stored, _FETCH_TIMEOUT_SECONDS)
         draft = await asyncio.to_thread(self._draft_referral, stored, audience, request.note)
         [signed_draft] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
         disclosure = self._disclosure_notice(owner)
@@ -169,7 +169,7 @@ class Referrals:
             Side(record.item_id, record), REFERRED, readers, (signed_draft.record.id, record.id)
         )
         await self._publisher.commit([signed_draft, report_draft(report)])
-        remark = self._remarks.told(signed_draft.record, stored)
+        remark = self._remarks.build_reply(signed_draft.record, stored)
         notices = (
             [f"{view.name(owner)[0]} sees that you passed it on, but not to whom"]
             if owner and disclosure
@@ -179,8 +179,8 @@ class Referrals:
 
     def _draft_referral(self, question: StoredRecord, audience: str, note: str) -> UnsignedVersion:
         store, record, item = self._env.store, question.record, body_of(question.record)
-        note = note and checked_text(without_petnames(self._publisher.people, note), "note")
-        check_secret(note, audience)
+        note = note and validate_text(without_petnames(self._publisher.people, note), "note")
+        check_no_secret(note, audience)
         text = store.read_now(lambda db: read_text(db, store.files, question, most=SHOWN_TEXT_BYTES))
         quoted = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
         asker = public_name(self._publisher.people, record.author)

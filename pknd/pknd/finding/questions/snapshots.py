@@ -16,7 +16,7 @@ from pknd.formats.capture.syntax.code import stretches_of, without_code
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
-from pknd.library.links.targets import local_hrefs, named_item
+from pknd.library.links.targets import item_id_in_link, local_hrefs
 
 OMITTED_LINK_TEXT = "(link left out)"
 _HEADING = re.compile(r"^ {0,3}(?:(#{1,6})[ \t].*|[^\s#>*+|-].*\n {0,3}(=+|--+)[ \t]*$)", re.MULTILINE)
@@ -99,7 +99,7 @@ def _heading_text(heading: str) -> str:
 
 def find_local_links(text: str) -> list[LocalLink]:
     """Find the links to items and files. The text may be a peer's, so it is read a fixed number of times."""
-    links = [link for link in found_links(text) if named_item(link.target) or local_hrefs([link.target])]
+    links = [link for link in found_links(text) if item_id_in_link(link.target) or local_hrefs([link.target])]
     openings = _match_brackets(text) if links else {}
     picture_labels = {label.casefold() for labels in _PICTURE_LABELS.findall(text) for label in labels}
 

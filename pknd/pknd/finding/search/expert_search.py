@@ -30,7 +30,7 @@ from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
-from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.references import find_item
 from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import find_audience
@@ -60,7 +60,7 @@ class ExpertSearch:
         env: Environment,
         config: ConfigFile,
         people: CurrentView,
-        holders: Callable[[], Holders],
+        holders: Callable[[], SourceDevices],
         meaning: MeaningSearch,
         recent_hits: RecentHits,
         matchers: MatcherFactory,
@@ -320,7 +320,7 @@ def _describe_expert(
     items: tuple[Cid, ...],
     versions: dict[Cid, StoredRecord],
     view: PeopleView,
-    holders: Holders,
+    holders: SourceDevices,
 ) -> Expert:
     name, claimed = view.name(author)
     return Expert(

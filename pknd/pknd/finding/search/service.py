@@ -32,7 +32,7 @@ from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.finding.search.presenting.hints import has_poor_results, hint_for
 from pknd.finding.search.presenting.results import DisplayedResults, Presenter, QueryState
 from pknd.finding.search.unquoted_retry import query_with_retry
-from pknd.library.reading.summaries import Holders
+from pknd.library.reading.summaries import SourceDevices
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -61,7 +61,7 @@ class Queries:
         network: Network,
         sync: Sync,
         fetcher: Fetcher,
-        holders: Callable[[], Holders],
+        holders: Callable[[], SourceDevices],
         meaning: MeaningSearch,
         unresponsive: UnresponsivePeers,
         recent_hits: RecentHits,

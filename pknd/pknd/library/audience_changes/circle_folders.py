@@ -25,7 +25,7 @@ from pknd.storage.store.records.states import state_of
 
 
 @value_class
-class CircleFolder:
+class FolderMove:
     """Folder to be moved from `path` in the circle `source` to `new_path` in the circle `target`."""
 
     source: str
@@ -36,58 +36,75 @@ class CircleFolder:
     copies: Mapping[Cid, EarlierCopy]
     """The copies that the target has already, by their originals. A move ignores them."""
 
-    def moved(self, path: str | None) -> str:
+    def target_path(self, path: str | None) -> str:
         """Return the path that this folder, or one of its subfolders, will have in the target circle."""
-        below = folder_key(path or TOP).removeprefix(folder_key(self.path))
-        return (folder_key(self.new_path) + below)[:-1] or TOP
+        relative_path = folder_key(path or TOP).removeprefix(folder_key(self.path))
+        return (folder_key(self.new_path) + relative_path)[:-1] or TOP
 
 
-def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view: PeopleView) -> CircleFolder:
-    """Look up the folder at the path `typed`, with its items. Raise DomainError if it cannot be moved."""
-    source, target = find_own_circle(view, asked.circle or "").id, find_audience(view, asked.audience)
+def plan_folder_move(
+    db: sqlite3.Connection, typed_path: str, request: ReadersRequest, view: PeopleView
+) -> FolderMove:
+    """Look up the folder at the path `typed_path`, with its items.
+
+    Raise DomainError if it cannot be moved.
+    """
+    source, target = find_own_circle(view, request.circle or "").id, find_audience(view, request.audience)
     if target not in view.circles or target == source:
         raise DomainError(ErrorCode.BAD_REQUEST, "a folder can only go to another team", "name one of yours")
-    if asked.kind is not None:
+    if request.kind is not None:
         raise DomainError(
             ErrorCode.BAD_REQUEST, "everything in a folder keeps its kind", "leave the kind out"
         )
-    path = checked_folder(typed)
+    path = checked_folder(typed_path)
     # The names of the folders above it are the old circle's.
-    new_path = TOP + split_path(path)[1] if asked.folder is None else checked_folder(asked.folder)
-    folder = CircleFolder(source, target, path, new_path, (), {})
-    found, there = _items_below(db, source, path), _items_below(db, target, folder.new_path)
-    if not found and not there:
+    new_path = TOP + split_path(path)[1] if request.folder is None else checked_folder(request.folder)
+    folder = FolderMove(source, target, path, new_path, (), {})
+    source_items, target_items = (
+        _list_folder_items(db, source, path),
+        _list_folder_items(db, target, folder.new_path),
+    )
+    if not source_items and not target_items:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the team has no folder "{path[1:]}"')
-    places = {one.item: folder.moved(one.path) for one in found}
-    copies = find_copies(db, places, target, new_path if asked.folder else TOP, view) if asked.keep else {}
+    target_paths = {state.item: folder.target_path(state.path) for state in source_items}
+    copies = (
+        find_copies(db, target_paths, target, new_path if request.folder else TOP, view)
+        if request.keep
+        else {}
+    )
     # Files go first, so that the texts that show them find them in the new circle.
-    found.sort(key=lambda one: (one.kind != "file", one.created_at))
-    return replace(folder, items=tuple(found), copies=copies)
+    source_items.sort(key=lambda state: (state.kind != "file", state.created_at))
+    return replace(folder, items=tuple(source_items), copies=copies)
 
 
-def folder_settings(
-    db: sqlite3.Connection, folder: CircleFolder, moving: Collection[Cid]
+def plan_folder_settings(
+    db: sqlite3.Connection, folder: FolderMove, moving_items: Collection[Cid]
 ) -> dict[tuple[str, str], Placement]:
     """Work out the titles and sort positions that moved folders get in their new circle.
 
-    Only folders with an item from `moving` count. Values that the new circle has already set are kept.
+    Only folders with an item from `moving_items` count. Values that the new circle has already set are kept.
     """
     paths = set[str]()
-    for path in (one.path or TOP for one in folder.items if one.item in moving):
+    for path in (state.path or TOP for state in folder.items if state.item in moving_items):
         while path != TOP and folder_key(path).startswith(folder_key(folder.path)):
             paths.add(path)
             path = split_path(path)[0]
     settings = {}
     for path in sorted(paths):
-        if (new := folder.moved(path)) != TOP:
-            old, there = setting_of(db, folder.source, path), setting_of(db, folder.target, new)
+        if (new_path := folder.target_path(path)) != TOP:
+            source_setting, target_setting = (
+                setting_of(db, folder.source, path),
+                setting_of(db, folder.target, new_path),
+            )
             # The moved folder gets new siblings, so its old sort position does not apply.
-            rank = None if path == folder.path or there.rank else old.rank
-            settings[folder.target, new] = Placement(folder=new, title=there.title or old.title, rank=rank)
+            rank = None if path == folder.path or target_setting.rank else source_setting.rank
+            settings[folder.target, new_path] = Placement(
+                folder=new_path, title=target_setting.title or source_setting.title, rank=rank
+            )
     return settings
 
 
-def trashed_below(db: sqlite3.Connection, folder: CircleFolder) -> int:
+def count_trashed_items(db: sqlite3.Connection, folder: FolderMove) -> int:
     """Count the items from a folder and its subfolders that are in the trash and can still be restored."""
     key = folder_key(folder.path)
     query = (
@@ -97,7 +114,7 @@ def trashed_below(db: sqlite3.Connection, folder: CircleFolder) -> int:
     return int(db.execute(query, (folder.source, key, key[:-1] + "0")).fetchone()[0])
 
 
-def _items_below(db: sqlite3.Connection, circle: str, path: str) -> list[ItemState]:
+def _list_folder_items(db: sqlite3.Connection, circle: str, path: str) -> list[ItemState]:
     key = folder_key(path)
     rows = db.execute(
         "SELECT item FROM item_state WHERE circle = ? AND folder >= ? AND folder < ?"

@@ -8,18 +8,18 @@ from dataclasses import replace
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
-from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
+from pknd.library.audience_changes.plan import AudienceChangePlan, OriginalFate
 from pknd.library.deleting.annexes import annex_drafts, annexes_of
 from pknd.library.deleting.erasing import Deletion
 from pknd.library.deleting.kept_history import history_drafts
-from pknd.library.deleting.plans import Order, erase_item, plan_deletion
-from pknd.library.deleting.retract import Retracting
-from pknd.library.editing.copies import body_of, new_item_draft, notice_draft
-from pknd.library.publishing.attachments import Attachment, attachments_of
+from pknd.library.deleting.plans import DeletionMode, plan_deletion, plan_item_erasure
+from pknd.library.deleting.retract import Retractor
+from pknd.library.editing.copies import draft_copy, draft_moved_notice, require_item_body
+from pknd.library.publishing.attachments import AttachmentPlan, plan_attachments
 from pknd.library.publishing.preconditions import (
     Precondition,
-    goes_on,
     no_new_links,
+    not_ended_or_erased,
     same_heads,
     same_remarks,
 )
@@ -34,32 +34,39 @@ from pknd.storage.store.records.states import state_of
 
 def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Precondition]:
     """Expect that nothing changes which a plan copies or deletes."""
-    carried = [one.record.item_id for one in plan.annexes.carried] if plan.annexes else []
-    deleted = {*plan.retracted, *plan.erased, *carried}
-    read = {plan.item.id, *(one.id for one in plan.attachments), *deleted}
+    carried_annexes = [annex.record.item_id for annex in plan.annexes.to_copy] if plan.annexes else []
+    deleted = {*plan.retracted, *plan.erased, *carried_annexes}
+    read_items = {plan.item.id, *(attachment.id for attachment in plan.attachments), *deleted}
     copies = filter(
-        None, (plan.base, plan.item.outdated, *(one.done for one in (plan.item, *plan.attachments)))
+        None,
+        (
+            plan.base,
+            plan.item.outdated_copy,
+            *(replaced.existing_copy for replaced in (plan.item, *plan.attachments)),
+        ),
     )
     return [
-        *(same_heads(state_of(db, item)) for item in read),
+        *(same_heads(state_of(db, item)) for item in read_items),
         *(same_remarks(db, item) for item in deleted),
         *(no_new_links(db, item) for item in deleted - {plan.item.id}),
-        *(goes_on(state_of(db, one.record.item_id)) for one in copies),
+        *(not_ended_or_erased(state_of(db, copy.record.item_id)) for copy in copies),
     ]
 
 
-def left_attachments(
+def plan_leftover_attachments(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView
-) -> list[Attachment]:
+) -> list[AttachmentPlan]:
     """Decide on the files of the retracted items that do not move along, such as those of old versions."""
-    ending = [one.id for one in (plan.item, *plan.attachments) if one.ending is not Ending.STAYS]
-    shown = set(plan.targets.values()) - {one.id for one in plan.attachments}
-    return attachments_of(
-        db, plan.retracted, people, (*ending, *plan.erased), dict.fromkeys(shown, plan.audience)
+    ending_items = [
+        replaced.id for replaced in (plan.item, *plan.attachments) if replaced.fate is not OriginalFate.STAYS
+    ]
+    linked_items = set(plan.targets.values()) - {attachment.id for attachment in plan.attachments}
+    return plan_attachments(
+        db, plan.retracted, people, (*ending_items, *plan.erased), dict.fromkeys(linked_items, plan.audience)
     )
 
 
-def last_versions(
+def draft_closing_versions(
     db: sqlite3.Connection,
     env: Environment,
     people: PeopleView,
@@ -70,36 +77,38 @@ def last_versions(
     drafts, page = list[UnsignedVersion](), copies[plan.item.id].item_id
     if (annexes := plan.annexes) is not None:
         drafts += annex_drafts(db, env, people, plan.item.id, page, annexes.audience)
-        written = {old for one in annexes_of(db, page) for old in body_of(one).was}
-        for held in (one for one in annexes.carried if one.record.item_id not in written):
-            draft = new_item_draft(env.store, held, annexes.audience, people)
+        copied_annexes = {old_id for annex in annexes_of(db, page) for old_id in require_item_body(annex).was}
+        for annex in (annex for annex in annexes.to_copy if annex.record.item_id not in copied_annexes):
+            draft = draft_copy(env.store, annex, annexes.audience, people)
             drafts.append(replace(draft, is_attached=True).with_fields(annex=page))
-    for one in (plan.item, *plan.attachments):
-        new = copies[one.id]
-        if one.ending is Ending.NOTICE:
-            drafts.append(notice_draft(db, one.heads, new.item_id))
-        for old in (one.id, *(notice.record.item_id for notice in notices_before(db, one.id))):
-            if old in plan.retracted or (old == plan.item.id and plan.erased):
-                drafts += history_drafts(db, env.store.files, old, new, people, env.now())
-                if old != plan.item.id or annexes is None:
-                    drafts += annex_drafts(db, env, people, old, new.item_id, PRIVATE)
+    for replaced in (plan.item, *plan.attachments):
+        copy = copies[replaced.id]
+        if replaced.fate is OriginalFate.NOTICE:
+            drafts.append(draft_moved_notice(db, replaced.heads, copy.item_id))
+        for old_id in (replaced.id, *(notice.record.item_id for notice in notices_before(db, replaced.id))):
+            if old_id in plan.retracted or (old_id == plan.item.id and plan.erased):
+                drafts += history_drafts(db, env.store.files, old_id, copy, people, env.now())
+                if old_id != plan.item.id or annexes is None:
+                    drafts += annex_drafts(db, env, people, old_id, copy.item_id, PRIVATE)
     return drafts
 
 
-def deletions(
-    db: sqlite3.Connection, retracting: Retracting, people: PeopleView, plan: AudienceChangePlan
+def plan_deletions(
+    db: sqlite3.Connection, retracting: Retractor, people: PeopleView, plan: AudienceChangePlan
 ) -> Iterator[Deletion]:
-    for held in plan.annexes.carried if plan.annexes else ():
-        state = state_of(db, held.record.item_id)
-        yield plan_deletion(db, held, state, people, Order.ERASE) or retracting.draft(
+    for annex in plan.annexes.to_copy if plan.annexes else ():
+        state = state_of(db, annex.record.item_id)
+        yield plan_deletion(db, annex, state, people, DeletionMode.ERASE) or retracting.draft_retraction(
             db, state.item, state.audience
         )
     for item in plan.erased:
-        yield replace(erase_item(db, state_of(db, item)), ended=ENDED_MOVED)
+        yield replace(plan_item_erasure(db, state_of(db, item)), ended=ENDED_MOVED)
     for item in plan.retracted:
-        yield retracting.draft(db, item, state_of(db, item).audience, moved=True, to=plan.audience)
+        yield retracting.draft_retraction(
+            db, item, state_of(db, item).audience, moved=True, new_audience=plan.audience
+        )
 
 
-def note_on_former(db: sqlite3.Connection, people: PeopleView, plan: AudienceChangePlan) -> list[str]:
-    former = former_readers(db, people, [(item, state_of(db, item).audience) for item in plan.retracted])
-    return [f"former readers may still have the old copy: {people.listed(former)}"] if former else []
+def warn_of_former_readers(db: sqlite3.Connection, people: PeopleView, plan: AudienceChangePlan) -> list[str]:
+    readers = former_readers(db, people, [(item, state_of(db, item).audience) for item in plan.retracted])
+    return [f"former readers may still have the old copy: {people.listed(readers)}"] if readers else []

@@ -16,14 +16,14 @@ from pkn_protocol.pages.missed import find_missed_edits
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.library.deleting.erasing import Erasing
-from pknd.library.deleting.kept_drafts import kept_title
+from pknd.library.deleting.erasing import ErasureService
+from pknd.library.deleting.kept_drafts import private_copy_title
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
-from pknd.library.deleting.plans import Act, Erasure
-from pknd.library.editing.copies import new_item_draft
-from pknd.library.publishing.preconditions import replanning
+from pknd.library.deleting.plans import DeletionOutcome, Erasure
+from pknd.library.editing.copies import draft_copy
+from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.versions.item_text import held_versions, whole_history
+from pknd.library.versions.item_text import load_full_history, load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -40,7 +40,7 @@ _CATCH_UP_SECONDS = 60.0
 
 
 class MissedNotices:
-    def __init__(self, env: Environment, publisher: Publisher, erasing: Erasing) -> None:
+    def __init__(self, env: Environment, publisher: Publisher, erasing: ErasureService) -> None:
         self._env, self._publisher, self._erasing = env, publisher, erasing
 
     async def run(self, caught_up: Callable[[float], Awaitable[object]]) -> None:
@@ -54,7 +54,7 @@ class MissedNotices:
                 await caught_up(_CATCH_UP_SECONDS)
             for notice in notices:
                 try:
-                    await replanning(partial(self._take_back, notice))
+                    await retry_on_conflict(partial(self._withdraw_missed_edits, notice))
                 except DomainError as error:
                     if error.code == ErrorCode.NO_ROOM:
                         raise
@@ -63,20 +63,25 @@ class MissedNotices:
                 await store.write(partial(forget_notice, notice=notice))
             await changed.wait()
 
-    async def _take_back(self, notice: Cid) -> None:
-        if (plan := await self._env.store.read(partial(self._plan, cid=notice))) is None:
+    async def _withdraw_missed_edits(self, notice: Cid) -> None:
+        if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:
             return
         erasure, drafts, copies = plan
-        made, mover = await self._publisher.sign(copies), erasure.state.owner or self._env.keys.author
+        signed_copies, mover = (
+            await self._publisher.sign(copies),
+            erasure.state.owner or self._env.keys.author,
+        )
 
-        def keep(db: sqlite3.Connection) -> None:
+        def save_drafts(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, drafts)
-            for copy in made:
+            for copy in signed_copies:
                 note_copy(db, copy.record.id, b"", copy.draft.parsed.title, mover, has_moved=True)
 
-        await self._publisher.commit([*made, *await self._erasing.records([erasure])], in_transaction=keep)
+        await self._publisher.commit(
+            [*signed_copies, *await self._erasing.build_records([erasure])], in_transaction=save_drafts
+        )
 
-    def _plan(
+    def _plan_withdrawal(
         self, db: sqlite3.Connection, cid: Cid
     ) -> tuple[Erasure, list[PrivateDraft], list[UnsignedVersion]] | None:
         if (notice := get(db, cid)) is None:
@@ -84,30 +89,36 @@ class MissedNotices:
         keys, state = self._env.keys, state_of(db, notice.record.item_id)
         if not (state.heads and notice.shown and notice.record.author == state.owner):
             return None
-        history = whole_history(db, state.item)
-        seen, current = history.upto([cid]), history.upto(state.heads)
-        own = {
-            held.record.id: held
-            for held in held_versions(db, current - seen)
-            if held.record.by == keys.device
+        history = load_full_history(db, state.item)
+        seen_by_mover, current_history = history.upto([cid]), history.upto(state.heads)
+        own_versions = {
+            version.record.id: version
+            for version in load_versions(db, current_history - seen_by_mover)
+            if version.record.by == keys.device
         }
         is_undone = cid in history.ancestors_of(history.versions)
-        if is_undone or not own:
+        if is_undone or not own_versions:
             return None
         edits, drafts, copies = MissedEdits(db, self._env, state.item, ()), [], []
-        for edit in find_missed_edits(history, own, seen, keys.author, keys.device):
+        for edit in find_missed_edits(history, own_versions, seen_by_mover, keys.author, keys.device):
             if later_items(db, state.item) and (draft := edits.draft_of(edit)):
                 drafts.append(draft)
             else:
-                copies.append(self._private_copy(own[edit.head]))
-        return Erasure(state, Act.TAKEN_BACK, tuple(held.record for held in own.values())), drafts, copies
+                copies.append(self._draft_private_copy(own_versions[edit.head]))
+        return (
+            Erasure(
+                state, DeletionOutcome.TAKEN_BACK, tuple(version.record for version in own_versions.values())
+            ),
+            drafts,
+            copies,
+        )
 
-    def _private_copy(self, version: StoredRecord) -> UnsignedVersion:
+    def _draft_private_copy(self, version: StoredRecord) -> UnsignedVersion:
         """Keep a file, or a text whose new item the user does not have."""
-        copy = new_item_draft(self._env.store, version, PRIVATE, self._publisher.people)
-        parsed = replace(copy.parsed, title=kept_title(copy.parsed.title, version.record.item_id))
+        copy = draft_copy(self._env.store, version, PRIVATE, self._publisher.people)
+        parsed = replace(copy.parsed, title=private_copy_title(copy.parsed.title, version.record.item_id))
         return replace(copy, parsed=parsed).with_fields(was=(), handle=None)
 
 
 def _have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:
-    return all(later_items(db, notice.record.item_id) for notice in held_versions(db, notices))
+    return all(later_items(db, notice.record.item_id) for notice in load_versions(db, notices))

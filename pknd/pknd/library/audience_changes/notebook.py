@@ -11,38 +11,38 @@ from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.audience_changes.service import AudienceChanger
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, listed
 
 
-class Notebook:
-    def __init__(self, env: Environment, people: People, readers: ItemReaders) -> None:
+class TrustedNotes:
+    def __init__(self, env: Environment, people: People, audience_changer: AudienceChanger) -> None:
         self._env = env
         self._people = people
-        self._readers = readers
+        self._audience_changer = audience_changer
 
     async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
         """Make each item private. At the end, raise DomainError if any is still for trusted people."""
-        wanted = Filter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
+        trusted_filter = Filter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
         total, problem = (await self._people.readable()).items, ""
-        found = await self._env.store.read(lambda db: listed(db, wanted, limit=total))
+        versions = await self._env.store.read(lambda db: listed(db, trusted_filter, limit=total))
         # A note takes its pictures along. The oldest goes first, so that lists keep their order.
-        found.sort(key=lambda one: (one.record.kind == "file", one.record.time))
-        for done, held in enumerate(found):
+        versions.sort(key=lambda version: (version.record.kind == "file", version.record.time))
+        for done, version in enumerate(versions):
             yield Progress(done, total)
             try:
-                await self._readers.change(
-                    cid_text(held.record.item_id), ReadersRequest(PRIVATE, confirmed=True)
+                await self._audience_changer.change(
+                    cid_text(version.record.item_id), ReadersRequest(PRIVATE, confirmed=True)
                 )
             except DomainError as error:
                 problem = problem or f" ({error.message})"
-        if (left := await self._people.readable()).items:
-            titles = ", ".join(map(repr, left.newest))
-            message = f"people you trust can still read {count(left.items, 'note')}: {titles}{problem}"
+        if (remaining := await self._people.readable()).items:
+            titles = ", ".join(map(repr, remaining.newest))
+            message = f"people you trust can still read {count(remaining.items, 'note')}: {titles}{problem}"
             raise DomainError(
                 ErrorCode.CONFLICT, message, "delete these or change their readers, then try again"
             )
-        yield left
+        yield remaining

@@ -16,8 +16,8 @@ from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.library.audience_changes.service import ItemReaders
-from pknd.library.editing.copies import body_of
+from pknd.library.audience_changes.service import AudienceChanger
+from pknd.library.editing.copies import require_item_body
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -30,9 +30,9 @@ _CATCH_UP_SECONDS = 60.0
 
 
 class RepeatedAudienceChanges:
-    def __init__(self, env: Environment, readers: ItemReaders) -> None:
+    def __init__(self, env: Environment, audience_changer: AudienceChanger) -> None:
         self._env = env
-        self._readers = readers
+        self._audience_changer = audience_changer
         self._failures: list[Alert] = []
 
     async def alerts(self) -> list[Alert]:
@@ -44,26 +44,26 @@ class RepeatedAudienceChanges:
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
         """Run the loop that recreates private items which were lost by restoring an older backup."""
-        store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
+        store, read_waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:
-            if await store.read(waiting):
+            if await store.read(read_waiting):
                 # The private item may be on its way, or a newer item that shares the text again.
                 await caught_up(_CATCH_UP_SECONDS)
-                for held in await store.read(waiting):
-                    await self._repeat(held.record.item_id)
-                    await store.write(partial(take_effect, held=held))
+                for retraction in await store.read(read_waiting):
+                    await self._recreate_private_copy(retraction.record.item_id)
+                    await store.write(partial(take_effect, held=retraction))
             await changed.wait()
 
-    async def _repeat(self, item: Cid) -> None:
+    async def _recreate_private_copy(self, item: Cid) -> None:
         def title_if_lost(db: sqlite3.Connection) -> str | None:
-            held = current_version(db, item) if lacks_successor(db, item) else None
-            return None if held is None else body_of(held).title
+            version = current_version(db, item) if lacks_successor(db, item) else None
+            return None if version is None else require_item_body(version).title
 
         if (title := await self._env.store.read(title_if_lost)) is None:
             return
         try:
-            await self._readers.change(cid_text(item), ReadersRequest(PRIVATE, confirmed=True))
+            await self._audience_changer.change(cid_text(item), ReadersRequest(PRIVATE, confirmed=True))
         except DomainError as error:
             if error.code == ErrorCode.NO_ROOM:
                 raise

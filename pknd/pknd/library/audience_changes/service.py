@@ -22,43 +22,43 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
-from pknd.library.audience_changes.earlier_copies import is_current, is_deleted_in
+from pknd.library.audience_changes.circle_folders import FolderMove, plan_folder_move, plan_folder_settings
+from pknd.library.audience_changes.earlier_copies import is_copy_current, is_copy_trashed
 from pknd.library.audience_changes.endings import (
-    deletions,
-    last_versions,
-    left_attachments,
-    note_on_former,
+    draft_closing_versions,
+    plan_deletions,
+    plan_leftover_attachments,
     preconditions_of,
+    warn_of_former_readers,
 )
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
-    Ending,
+    OriginalFate,
     ReplacedItem,
-    changeable_item,
+    find_changeable_item,
     plan_audience_change,
 )
 from pknd.library.audience_changes.wording import (
+    describe_folder_move,
+    describe_history,
+    describe_item_change,
     erased_records,
-    folder_sentences,
-    past_in_words,
-    sentences,
-    summary_of,
+    summarise_change,
 )
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.deleting.annexes import signed_texts
 from pknd.library.deleting.erasing import Deletion
-from pknd.library.deleting.service import Deleting
-from pknd.library.editing.copies import body_of, new_item_draft, stored, with_ids
-from pknd.library.editing.filing import set_folders
+from pknd.library.deleting.service import DeletionService
+from pknd.library.editing.copies import draft_copy, load_content, replace_item_ids, require_item_body
+from pknd.library.editing.filing import save_folder_settings
 from pknd.library.editing.item_service import ItemService
-from pknd.library.links.targets import hrefs_of, named_item
-from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.preconditions import replanning, same_heads
+from pknd.library.links.targets import hrefs_of, item_id_in_link
+from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.publishing.revisions import origin_of
-from pknd.library.versions.shown_text import fetch_shown
-from pknd.library.versions.successors import note_on_others, replaced_with
+from pknd.library.publishing.revisions import excerpt_source_ids
+from pknd.library.versions.shown_text import fetch_for_display
+from pknd.library.versions.successors import find_replaced_ids, warn_of_concurrent_versions
 from pknd.social.circles.legacy.older_members import refusal_room
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PUBLIC
@@ -69,256 +69,293 @@ from pknd.storage.store.records.lookup import StoredRecord, get, versions
 from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
-_SECRET_BYTES = 8 * 1024 * 1024
+_MAX_SCANNED_BYTES = 8 * 1024 * 1024
 """Larger files are not scanned for keys and passwords."""
 
 
-class ItemReaders:
+class AudienceChanger:
     def __init__(
-        self, env: Environment, publisher: Publisher, items: ItemService, deleting: Deleting
+        self, env: Environment, publisher: Publisher, items: ItemService, deleting: DeletionService
     ) -> None:
         self._env = env
         self._publisher = publisher
         self._items = items
         self._deleting = deleting
-        self._turn = asyncio.Lock()
+        self._change_lock = asyncio.Lock()
         """Serializes changes, so that a double click does not change the audience twice."""
 
     async def change(self, ref: str, request: ReadersRequest) -> ReadersChanged:
         """Change an item's audience, and describe the consequences. A dry run only describes them."""
-        async with self._turn:
+        async with self._change_lock:
             if request.circle is not None:
                 return await self._change_folder(ref, request)
-            return await replanning(partial(self._change_item, ref, request, set()))
+            return await retry_on_conflict(partial(self._change_item, ref, request, set()))
 
     async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
         store, people, now = self._env.store, self._publisher.people, self._env.now()
-        plan, parsed = await self._planned(ref, request)
+        plan, parsed = await self._prepare_plan(ref, request)
         _check_scope(plan, scopes)
-        if plan.audience == plan.item.audience and plan.kind == plan.item.held.record.kind:
-            said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
-            return ReadersChanged(said, await self._items.told(plan.item.held.record, (), unchanged=True))
-        await store.read(lambda db: _check_refusals(db, [plan], people))
-        lines = await store.read(lambda db: tuple(sentences(db, plan, people, now)))
-        told = await store.read(lambda db: summary_of(db, self._env, [plan], people, lines))
+        if plan.audience == plan.item.audience and plan.kind == plan.item.version.record.kind:
+            plan_lines = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
+            return ReadersChanged(
+                plan_lines,
+                await self._items.build_publish_reply(plan.item.version.record, (), unchanged=True),
+            )
+        await store.read(lambda db: _check_erasure_limit(db, [plan], people))
+        lines = await store.read(lambda db: tuple(describe_item_change(db, plan, people, now)))
+        reply = await store.read(lambda db: summarise_change(db, self._env, [plan], people, lines))
         if request.dry_run:
-            return told
+            return reply
         if not request.confirmed:
             await self._require_confirmation(plan)
-        return replace(told, published=await self._published(plan, parsed))
+        return replace(reply, published=await self._publish_plan(plan, parsed))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
         """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
         store, people, now = self._env.store, self._publisher.people, self._env.now()
-        folder = await store.read(lambda db: find_folder(db, path, request, people))
-        plans, moved, left, current = [], [], [], 0
+        folder = await store.read(lambda db: plan_folder_move(db, path, request, people))
+        plans, moved, unmoved, up_to_date_count = [], [], [], 0
 
         async def move(item: Cid, scopes: set[object]) -> Published:
-            plan, parsed = await self._planned(cid_text(item), request, folder)
+            plan, parsed = await self._prepare_plan(cid_text(item), request, folder)
             _check_scope(plan, scopes)
-            return await self._published(plan, parsed)
+            return await self._publish_plan(plan, parsed)
 
         @contextmanager
-        def or_leave(item: Cid, title: str) -> Iterator[None]:
+        def skip_on_error(item: Cid, title: str) -> Iterator[None]:
             try:
                 yield
             except DomainError as error:
                 if error.code in (ErrorCode.UNCONFIRMED, ErrorCode.NO_ROOM):
                     raise
-                left.append(UnmovedItem(cid_text(item), title, error.message))
+                unmoved.append(UnmovedItem(cid_text(item), title, error.message))
 
         for state in folder.items:
-            if (copy := folder.copies.get(state.item)) and copy.obstacle(people):
+            if (copy := folder.copies.get(state.item)) and copy.skip_reason(people):
                 continue
-            with or_leave(state.item, state.text_merge.title):
-                plan, _ = await self._planned(cid_text(state.item), request, folder)
-                if await asyncio.to_thread(self._is_copied, plan):
-                    current += 1
+            with skip_on_error(state.item, state.text_merge.title):
+                plan, _ = await self._prepare_plan(cid_text(state.item), request, folder)
+                if await asyncio.to_thread(self._is_copy_current, plan):
+                    up_to_date_count += 1
                 else:
                     plans.append(plan)
-        await store.read(lambda db: _check_refusals(db, plans, people))
-        lines = await store.read(lambda db: tuple(folder_sentences(db, folder, plans, current, people, now)))
-        lines += tuple(f'"{one.title}" stays: {one.reason}' for one in left)
-        told = await store.read(lambda db: summary_of(db, self._env, plans, people, lines))
-        told = replace(told, pages=len(plans), updates=sum(one.base is not None for one in plans))
-        lines = told.plan
+        await store.read(lambda db: _check_erasure_limit(db, plans, people))
+        lines = await store.read(
+            lambda db: tuple(describe_folder_move(db, folder, plans, up_to_date_count, people, now))
+        )
+        lines += tuple(f'"{unmoved_item.title}" stays: {unmoved_item.reason}' for unmoved_item in unmoved)
+        reply = await store.read(lambda db: summarise_change(db, self._env, plans, people, lines))
+        reply = replace(reply, pages=len(plans), updates=sum(plan.base is not None for plan in plans))
+        lines = reply.plan
         if not request.dry_run and plans:
-            what = f"the folder {folder.path!r}"
-            check_widening(people, what, folder.source, folder.target, confirmed=request.confirmed)
+            subject = f"the folder {folder.path!r}"
+            check_widening(people, subject, folder.source, folder.target, confirmed=request.confirmed)
             settings = await store.read(
-                lambda db: folder_settings(db, folder, {one.item.id for one in plans if not one.base})
+                lambda db: plan_folder_settings(db, folder, {plan.item.id for plan in plans if not plan.base})
             )
-            lines += tuple(await set_folders(store, self._publisher, settings))
+            lines += tuple(await save_folder_settings(store, self._publisher, settings))
             for item in (plan.item for plan in plans):
                 # Each move changes the links and attachments of the next.
-                with or_leave(item.id, body_of(item.held).title):
-                    moved.append(await replanning(partial(move, item.id, set())))
-        return replace(told, plan=lines, moved=tuple(moved), left=tuple(left))
+                with skip_on_error(item.id, require_item_body(item.version).title):
+                    moved.append(await retry_on_conflict(partial(move, item.id, set())))
+        return replace(reply, plan=lines, moved=tuple(moved), left=tuple(unmoved))
 
-    def _is_copied(self, plan: AudienceChangePlan) -> bool:
+    def _is_copy_current(self, plan: AudienceChangePlan) -> bool:
         """Tell whether an earlier copy has got all that the plan would bring. Blocking."""
-        files = {one.id: one.done.record.item_id for one in plan.attachments if one.done}
-        lacking = [one.id for one in plan.attachments if not one.done]
+        files = {
+            attachment.id: attachment.existing_copy.record.item_id
+            for attachment in plan.attachments
+            if attachment.existing_copy
+        }
+        uncopied_ids = [attachment.id for attachment in plan.attachments if not attachment.existing_copy]
         if plan.base is not None and self._env.store.read_now(
-            lambda db: any(is_deleted_in(db, item, plan.audience) for item in lacking)
+            lambda db: any(is_copy_trashed(db, item, plan.audience) for item in uncopied_ids)
         ):
             raise DomainError(ErrorCode.CONFLICT, "an update would bring back a file that was deleted there")
-        if (base := plan.base) is None or lacking:
+        if (base := plan.base) is None or uncopied_ids:
             return False
-        content = self._draft(plan, plan.item, files).content
-        return self._env.store.read_now(lambda db: is_current(db, base, content, files.values()))
+        content = self._draft_copy(plan, plan.item, files).content
+        return self._env.store.read_now(lambda db: is_copy_current(db, base, content, files.values()))
 
-    async def _planned(
-        self, ref: str, request: ReadersRequest, folder: CircleFolder | None = None
+    async def _prepare_plan(
+        self, ref: str, request: ReadersRequest, folder: FolderMove | None = None
     ) -> tuple[AudienceChangePlan, ParsedContent]:
         """Plan one item's audience change, download the content to copy, and scan it for secrets."""
         store, people = self._env.store, self._publisher.people
-        held, state = await store.read(
-            lambda db: (found := changeable_item(db, ref, people), state_of(db, found.record.item_id))
+        head, state = await store.read(
+            lambda db: (found := find_changeable_item(db, ref, people), state_of(db, found.record.item_id))
         )
-        await self._need(held)
-        await fetch_shown(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
-        parsed = await asyncio.to_thread(stored, store, held, people)
+        await self._require_content(head)
+        await fetch_for_display(store, self._items.contents, cid_text(head.record.item_id), _FETCH_SECONDS)
+        parsed = await asyncio.to_thread(load_content, store, head, people)
         text = await asyncio.to_thread(without_comments, parsed.text or "", parsed.media_type)
 
-        def work(db: sqlite3.Connection) -> AudienceChangePlan:
+        def read_plan(db: sqlite3.Connection) -> AudienceChangePlan:
             same_heads(state)(db)
-            plan = plan_audience_change(db, store.files, held, text, request, people, folder)
+            plan = plan_audience_change(db, store.files, head, text, request, people, folder)
             return replace(plan, preconditions=tuple(preconditions_of(db, plan)))
 
-        plan = await store.read(work)
+        plan = await store.read(read_plan)
         if widens(plan.item.audience, plan.audience, people):
-            await asyncio.to_thread(_check_secret, text, plan.audience)
-        for one in (plan.item, *plan.attachments):
-            await self._need(one.held)
-            if widens(one.audience, plan.audience, people) and (one is not plan.item or not text):
-                await store.read(partial(self._check_file, item=body_of(one.held)))
+            await asyncio.to_thread(_check_text_secrets, text, plan.audience)
+        for replaced in (plan.item, *plan.attachments):
+            await self._require_content(replaced.version)
+            if widens(replaced.audience, plan.audience, people) and (replaced is not plan.item or not text):
+                await store.read(partial(self._check_file_secrets, item=require_item_body(replaced.version)))
         if plan.annexes is not None:
-            signed = await store.read(
-                lambda db: [one for text, _ in signed_texts(db, plan.item.id) for one in text]
+            signed_versions = await store.read(
+                lambda db: [version for text, _ in signed_texts(db, plan.item.id) for version in text]
             )
-            for version in signed:
-                if body_of(version).payload is not None:
-                    await self._items.contents.bring(version, _FETCH_SECONDS)
-            for annex in plan.annexes.carried:
-                await self._need(annex)
+            for version in signed_versions:
+                if require_item_body(version).payload is not None:
+                    await self._items.contents.download(version, _FETCH_SECONDS)
+            for annex in plan.annexes.to_copy:
+                await self._require_content(annex)
         return plan, parsed
 
-    async def _published(self, plan: AudienceChangePlan, parsed: ParsedContent) -> Published:
+    async def _publish_plan(self, plan: AudienceChangePlan, parsed: ParsedContent) -> Published:
         record, notes = await self._apply(plan)
         if plan.base is not None:
-            notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
-        return await self._items.told(record, lambda _: (*notes_on(parsed), *notes))
+            notes += await self._env.store.read(
+                lambda db: warn_of_concurrent_versions(db, self._env.store.files, record)
+            )
+        return await self._items.build_publish_reply(record, lambda _: (*content_warnings(parsed), *notes))
 
     async def _require_confirmation(self, plan: AudienceChangePlan) -> None:
-        for one in (plan.item, *plan.attachments):
-            title = repr(body_of(one.held).title)
-            check_widening(self._publisher.people, title, one.audience, plan.audience, confirmed=False)
-        if past := await self._env.store.read(lambda db: past_in_words(db, plan.retracted, self._env.now())):
-            raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
+        for replaced in (plan.item, *plan.attachments):
+            title = repr(require_item_body(replaced.version).title)
+            check_widening(self._publisher.people, title, replaced.audience, plan.audience, confirmed=False)
+        if history_text := await self._env.store.read(
+            lambda db: describe_history(db, plan.retracted, self._env.now())
+        ):
+            raise DomainError(
+                ErrorCode.UNCONFIRMED, f"{history_text} would be deleted", NextStep(Step.CONFIRM)
+            )
 
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
         """Carry out a plan in one transaction. Return the new item's record and any warnings."""
-        await self._fetch_past(plan)
+        await self._fetch_old_versions(plan)
         store, publisher, people = self._env.store, self._publisher, self._publisher.people
-        erasing, retracting = self._deleting.erasing, self._deleting.retracting
-        left = await store.read(lambda db: left_attachments(db, plan, people))
-        records, new, kept = await retracting.withdrawal(left)
-        notes, copies = [f"{one.title!r} {one.note}" for one in kept.values()], dict[Cid, Record]()
+        erasing, retracting = self._deleting.eraser, self._deleting.retractor
+        leftovers = await store.read(lambda db: plan_leftover_attachments(db, plan, people))
+        records, new_ids, staying_attachments = await retracting.draft_withdrawals(leftovers)
+        notes, copies = (
+            [f"{outcome.title!r} {outcome.note}" for outcome in staying_attachments.values()],
+            dict[Cid, Record](),
+        )
 
-        def copy(one: ReplacedItem) -> Record:
-            draft = self._draft(plan, one, new)
-            notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.note_on_place(draft))
-            records.append(made := publisher.make_file(draft))
-            return made.record
+        def sign_copy(replaced: ReplacedItem) -> Record:
+            draft = self._draft_copy(plan, replaced, new_ids)
+            notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.warn_of_location(draft))
+            records.append(signed_draft := publisher.sign_file(draft))
+            return signed_draft.record
 
-        def end(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Deletion]]:
+        def close_originals(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Deletion]]:
             for check in plan.preconditions:
                 check(db)  # An outdated plan may lack the records that are read here.
-            notes.extend(note_on_former(db, people, plan))
-            drafts = last_versions(db, self._env, people, plan, copies)
-            return drafts, list(deletions(db, retracting, people, plan))
+            notes.extend(warn_of_former_readers(db, people, plan))
+            drafts = draft_closing_versions(db, self._env, people, plan, copies)
+            return drafts, list(plan_deletions(db, retracting, people, plan))
 
-        for one in (*plan.attachments, plan.item):
-            copies[one.id] = one.done.record if one.done else await asyncio.to_thread(copy, one)
-            new[one.id] = copies[one.id].item_id
-        drafts, deleted = await store.read(end)
+        for replaced in (*plan.attachments, plan.item):
+            copies[replaced.id] = (
+                replaced.existing_copy.record
+                if replaced.existing_copy
+                else await asyncio.to_thread(sign_copy, replaced)
+            )
+            new_ids[replaced.id] = copies[replaced.id].item_id
+        drafts, deleted = await store.read(close_originals)
         records += await publisher.sign(drafts)
-        records += await erasing.records(deleted)
+        records += await erasing.build_records(deleted)
         await publisher.commit(records, *plan.preconditions)
         if deleted:
             await store.erase_traces()
         return copies[plan.item.id], notes
 
-    def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> UnsignedVersion:
+    def _draft_copy(
+        self, plan: AudienceChangePlan, replaced: ReplacedItem, new_ids: Mapping[Cid, Cid]
+    ) -> UnsignedVersion:
         store, people = self._env.store, self._publisher.people
-        draft = new_item_draft(store, one.held, plan.audience, people)
-        if one is not plan.item:
+        draft = draft_copy(store, replaced.version, plan.audience, people)
+        if replaced is not plan.item:
             return replace(draft, is_attached=True).with_fields(handle=None)
-        targets = {href: new.get(Cid(target), target) for href, target in plan.targets.items()}
+        targets = {href: new_ids.get(Cid(target), target) for href, target in plan.targets.items()}
         ids = {
-            cid: Cid(to) for href, to in targets.items() if (cid := named_item(href)) and len(to) == len(cid)
+            cid: Cid(new_target)
+            for href, new_target in targets.items()
+            if (cid := item_id_in_link(href)) and len(new_target) == len(cid)
         }
-        parsed = replace(with_ids(draft.parsed, ids), kind=plan.kind)
-        targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(parsed)}
+        parsed = replace(replace_item_ids(draft.parsed, ids), kind=plan.kind)
+        targets = {href: targets.get(href) or item_id_in_link(href) or NOWHERE for href in hrefs_of(parsed)}
         draft = replace(draft, parsed=parsed, targets=targets).with_fields(path=plan.path, rank=plan.rank)
-        if one.outdated is not None:
+        if replaced.outdated_copy is not None:
             # It merges with what the new readers have written since.
-            draft = replace(draft, item=one.outdated.record.id, replaces=(one.outdated.record.id,))
+            draft = replace(
+                draft, item=replaced.outdated_copy.record.id, replaces=(replaced.outdated_copy.record.id,)
+            )
         if plan.base is not None:
-            replaces = store.read_now(partial(replaced_with, bases=[plan.base.record.id]))
+            replaces = store.read_now(partial(find_replaced_ids, bases=[plan.base.record.id]))
             draft = replace(draft, item=plan.base.record.item_id, replaces=replaces)
             draft = draft.with_fields(path=None, rank=None)
-        draft, body = draft.with_fields(source=plan.source, copied=plan.source is not None), body_of(one.held)
+        draft, body = (
+            draft.with_fields(source=plan.source, copied=plan.source is not None),
+            require_item_body(replaced.version),
+        )
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
             # Only an own origin may be hidden from the new readers. Another's limits later changes too.
-            if origin is None or origin.record.author != people.me or not widens(one.audience, plan.audience):
-                draft = draft.with_fields(derived_from=source, links=origin_of(body))
-        return draft.with_fields(was=(), handle=None) if one.ending is Ending.STAYS else draft
+            if (
+                origin is None
+                or origin.record.author != people.me
+                or not widens(replaced.audience, plan.audience)
+            ):
+                draft = draft.with_fields(derived_from=source, links=excerpt_source_ids(body))
+        return draft.with_fields(was=(), handle=None) if replaced.fate is OriginalFate.STAYS else draft
 
-    def _check_file(self, db: sqlite3.Connection, item: Item) -> None:
-        if item.payload is None or item.payload.size > _SECRET_BYTES:
+    def _check_file_secrets(self, db: sqlite3.Connection, item: Item) -> None:
+        if item.payload is None or item.payload.size > _MAX_SCANNED_BYTES:
             return
         data = read_whole(db, self._env.store.files, item.payload)
-        if found := secret_copy(item.name or "", data):
+        if secret := secret_copy(item.name or "", data):
             raise DomainError(
-                ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {found}", "share a text without that file"
+                ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {secret}", "share a text without that file"
             )
 
-    async def _fetch_past(self, plan: AudienceChangePlan) -> None:
+    async def _fetch_old_versions(self, plan: AudienceChangePlan) -> None:
         """Download the old versions of the items that are about to be deleted."""
         # A private note will save their text.
-        past = await self._env.store.read(
-            lambda db: [one for cid in (*plan.retracted, *plan.erased) for one in versions(db, cid)]
+        old_versions = await self._env.store.read(
+            lambda db: [version for cid in (*plan.retracted, *plan.erased) for version in versions(db, cid)]
         )
         deadline = self._env.monotonic() + _FETCH_SECONDS
-        for one in past:
-            payload, left = body_of(one).payload, deadline - self._env.monotonic()
-            if one.shown and payload is not None and is_text(payload) and left > 0:
-                await self._items.contents.bring(one, left)
+        for version in old_versions:
+            payload, seconds_left = require_item_body(version).payload, deadline - self._env.monotonic()
+            if version.shown and payload is not None and is_text(payload) and seconds_left > 0:
+                await self._items.contents.download(version, seconds_left)
 
-    async def _need(self, held: StoredRecord) -> None:
-        if body_of(held).payload is not None:
-            await self._items.contents.need(held, _FETCH_SECONDS)
+    async def _require_content(self, version: StoredRecord) -> None:
+        if require_item_body(version).payload is not None:
+            await self._items.contents.require(version, _FETCH_SECONDS)
 
 
 def _check_scope(plan: AudienceChangePlan, scopes: set[object]) -> None:
     """Refuse a further plan that shares or deletes other things than the first, which has the user's yes."""
-    scopes.add(frozenset((one.id, one.ending) for one in (plan.item, *plan.attachments)))
+    scopes.add(frozenset((replaced.id, replaced.fate) for replaced in (plan.item, *plan.attachments)))
     if len(scopes) > 1:
         problem = "it has just got other writers or files, so its readers were not changed"
         raise DomainError(ErrorCode.CONFLICT, problem, "look at it, and try again")
 
 
-def _check_refusals(db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView) -> None:
+def _check_erasure_limit(
+    db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView
+) -> None:
     """Raise DomainError if a move erases too many of other people's records.
 
     After too many erasures, members with a pkn older than 0.4 could no longer sync.
     """
-    others = [one for one in erased_records(db, plans) if one.author != people.me]
-    room = refusal_room(db, people, others[0].audience or PUBLIC) if others else None
-    if room is not None and len(others) > room:
+    foreign_records = [record for record in erased_records(db, plans) if record.author != people.me]
+    room = refusal_room(db, people, foreign_records[0].audience or PUBLIC) if foreign_records else None
+    if room is not None and len(foreign_records) > room:
         raise DomainError(
             ErrorCode.TOO_MANY,
             "after erasing so much, members with a pkn older than 0.4 could not sync",
@@ -326,7 +363,7 @@ def _check_refusals(db: sqlite3.Connection, plans: Sequence[AudienceChangePlan],
         )
 
 
-def _check_secret(text: str, audience: str) -> None:
+def _check_text_secrets(text: str, audience: str) -> None:
     try:
         check_secret(None, text, audience)
     except DomainError as error:

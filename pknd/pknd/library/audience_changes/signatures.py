@@ -22,27 +22,41 @@ class AnnexPlan:
     audience: str
     new_readers: frozenset[AuthorId]
     """The section's members who could not read the signatures and comments."""
-    carried: tuple[StoredRecord, ...]
+    to_copy: tuple[StoredRecord, ...]
     """Annexes of an earlier move that are copied for `audience`, and then deleted."""
-    left: tuple[StoredRecord, ...]
+    left_behind: tuple[StoredRecord, ...]
 
 
 def plan_annexes(
-    db: sqlite3.Connection, state: ItemState, now: str, people: PeopleView, *, is_agreed: bool
+    db: sqlite3.Connection, state: ItemState, new_audience: str, people: PeopleView, *, is_agreed: bool
 ) -> AnnexPlan | None:
-    """Plan the annexes for the audience `now`. `is_agreed` is the user's yes to new readers."""
-    if (source := people.circles.get(state.circle or "")) is None:
+    """Plan the annexes for the audience `new_audience`. `is_agreed` is the user's yes to new readers."""
+    if (source_circle := people.circles.get(state.circle or "")) is None:
         return None
-    earlier = [one for one in annexes_of(db, state.item) if one.head and one.record.audience == source.id]
-    if not (earlier or shared_remarks(db, state, 0)):
-        return None
-    is_section, members = followed_team(people.circles.get(now)) is not None, people.readers(source.id)
-    with_past = {member for member in members if source.has_past(member)}
-    new = people.readers(now) - with_past if is_section else frozenset()
-    audience = now if is_section and (is_agreed or not new) else PRIVATE
-    # They hold the signed text, so they must not stay with people who lose the page.
-    must_go = audience != PRIVATE or not members <= people.readers(now)
-    carried = [
-        one for one in earlier if must_go and (one.record.author == people.me or is_admin(state, people))
+    earlier_annexes = [
+        annex
+        for annex in annexes_of(db, state.item)
+        if annex.head and annex.record.audience == source_circle.id
     ]
-    return AnnexPlan(audience, new, tuple(carried), tuple(one for one in earlier if one not in carried))
+    if not (earlier_annexes or shared_remarks(db, state, 0)):
+        return None
+    is_section, members = (
+        followed_team(people.circles.get(new_audience)) is not None,
+        people.readers(source_circle.id),
+    )
+    members_with_history = {member for member in members if source_circle.has_past(member)}
+    new_readers = people.readers(new_audience) - members_with_history if is_section else frozenset()
+    audience = new_audience if is_section and (is_agreed or not new_readers) else PRIVATE
+    # They hold the signed text, so they must not stay with people who lose the page.
+    must_move = audience != PRIVATE or not members <= people.readers(new_audience)
+    to_copy = [
+        annex
+        for annex in earlier_annexes
+        if must_move and (annex.record.author == people.me or is_admin(state, people))
+    ]
+    return AnnexPlan(
+        audience,
+        new_readers,
+        tuple(to_copy),
+        tuple(annex for annex in earlier_annexes if annex not in to_copy),
+    )

@@ -20,15 +20,15 @@ from pknd.storage.store.records.lookup import StoredRecord
 _READ_BYTES = 8192
 
 
-def excerpt_here(db: sqlite3.Connection, held: StoredRecord) -> str:
+def local_excerpt(db: sqlite3.Connection, version: StoredRecord) -> str:
     """Return the short preview text to show for an item.
 
     For an office document, prefer the text that this machine extracted. Otherwise use the record's excerpt.
     """
-    if not isinstance(item := held.record.body, Item):
+    if not isinstance(item := version.record.body, Item):
         return ""
-    if (kind := document_of(held.record)) is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
-        found = document_text(db, held.rowid, most=_READ_BYTES)
-        if found is not None and (found.text or found.problem is Problem.EMPTY):
-            return clipped(excerpt_of(found.text, item.title), limits.EXCERPT_BYTES)
+    if (kind := document_of(version.record)) is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
+        extracted = document_text(db, version.rowid, most=_READ_BYTES)
+        if extracted is not None and (extracted.text or extracted.problem is Problem.EMPTY):
+            return clipped(excerpt_of(extracted.text, item.title), limits.EXCERPT_BYTES)
     return spoken_excerpt(item.excerpt, item.payload.type) if item.payload else item.excerpt

@@ -14,14 +14,14 @@ _T = TypeVar("_T")
 _WORD = re.compile(r"\w+")
 _PHRASE_WORDS = 3
 """Words in a phrase. Unrelated texts share many words, but few phrases."""
-_HASHED_WORDS = 4
+_HASHED_PHRASE_WORDS = 4
 """Number of words in a hashed phrase. A three-word phrase could be guessed from its hash."""
-_READ_CHARS = 20_000
-_SAMPLES = 32
+_MAX_HASHED_CHARS = 20_000
+_SAMPLE_SIZE = 32
 _HASH_MASK = (1 << 20) - 1
 """Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
 _MIN_MATCH_RATIO = 0.65
-_ADDED_PHRASES = 20
+_MAX_EXTRA_PHRASES = 20
 """A matching text may be twice as long as the indexed text, plus this many phrases.
 
 A longer text has only used the indexed text as a template.
@@ -31,40 +31,45 @@ A longer text has only used the indexed text as a template.
 def phrases(text: str, length: int = _PHRASE_WORDS) -> list[str]:
     """List all sequences of `length` consecutive words in a text."""
     words = _WORD.findall(text.casefold())
-    return [" ".join(words[at : at + length]) for at in range(len(words) - length + 1)]
+    return [" ".join(words[start : start + length]) for start in range(len(words) - length + 1)]
 
 
 def fingerprint(text: str) -> bytes:
     """Compute a MinHash fingerprint of a text, by which a slightly changed copy can be recognised."""
-    hashes = _hashes(text)
+    hashes = _phrase_hashes(text)
     # Phrases that overlap would give a short text back word by word, with a dictionary.
-    sample = heapq.nsmallest(_SAMPLES, set(hashes[::_HASHED_WORDS]))
+    sample = heapq.nsmallest(_SAMPLE_SIZE, set(hashes[::_HASHED_PHRASE_WORDS]))
     return struct.pack(f">{len(sample) + 1}I", len(set(hashes)), *sample)
 
 
-def _hashes(text: str) -> list[int]:
-    return [zlib.crc32(one.encode()) & _HASH_MASK for one in phrases(text[:_READ_CHARS], _HASHED_WORDS)]
+def _phrase_hashes(text: str) -> list[int]:
+    return [
+        zlib.crc32(phrase.encode()) & _HASH_MASK
+        for phrase in phrases(text[:_MAX_HASHED_CHARS], _HASHED_PHRASE_WORDS)
+    ]
 
 
-class Fingerprints(Generic[_T]):
+class FingerprintIndex(Generic[_T]):
     """Index that finds near-duplicates of a text. It is built from pairs of (text fingerprint, value)."""
 
-    def __init__(self, known: Iterable[tuple[bytes, _T]]) -> None:
+    def __init__(self, entries: Iterable[tuple[bytes, _T]]) -> None:
         self._texts: list[tuple[int, int, _T]] = []
-        self._having: dict[int, list[int]] = {}
-        for packed, value in known:
+        self._texts_by_hash: dict[int, list[int]] = {}
+        for packed, value in entries:
             size, *sample = struct.unpack(f">{len(packed) // 4}I", packed)
-            for one in sample:
-                self._having.setdefault(one, []).append(len(self._texts))
+            for phrase_hash in sample:
+                self._texts_by_hash.setdefault(phrase_hash, []).append(len(self._texts))
             self._texts.append((size, len(sample), value))
 
-    def matching(self, text: str | None) -> list[_T]:
+    def find_matches(self, text: str | None) -> list[_T]:
         """Return the values of the indexed texts that are nearly the same as `text`."""
-        if not text or not self._having:
+        if not text or not self._texts_by_hash:
             return []
-        hashes, found = set(_hashes(text)), []
-        for number, hits in Counter(at for one in hashes for at in self._having.get(one, ())).items():
+        hashes, matches = set(_phrase_hashes(text)), []
+        for number, hits in Counter(
+            text_number for phrase_hash in hashes for text_number in self._texts_by_hash.get(phrase_hash, ())
+        ).items():
             size, samples, value = self._texts[number]
-            if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _ADDED_PHRASES:
-                found.append(value)
-        return found
+            if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _MAX_EXTRA_PHRASES:
+                matches.append(value)
+        return matches

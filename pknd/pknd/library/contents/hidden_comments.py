@@ -41,22 +41,28 @@ from pknd.storage.store.records.version_list import last_by
 _READ_BYTES = 1024 * 1024
 
 
-def split(data: bytes, media_type: str | None, *, as_before: bool = False) -> tuple[bytes, list[Insertion]]:
+def split_hidden_comments(
+    data: bytes, media_type: str | None, *, legacy_rules: bool = False
+) -> tuple[bytes, list[Insertion]]:
     """Separate a text's hidden comments, such as `<!-- -->`, from the part that readers get.
 
-    `as_before` also takes out all that pkn 0.4.0 took for a comment.
+    `legacy_rules` also takes out all that pkn 0.4.0 took for a comment.
     """
     text = data.decode("utf-8", "surrogateescape")
-    shared, found, done = bytearray(), [], 0
-    former = former_comment_spans(text) if as_before else []
-    for begin, end in joined_spans([*comment_spans(text, media_type), *former]):
-        shared += text[done:begin].encode("utf-8", "surrogateescape")
-        found.append((len(shared), text[begin:end].encode("utf-8", "surrogateescape")))
-        done = end
-    return (bytes(shared) + text[done:].encode("utf-8", "surrogateescape") if found else data), found
+    shared, comments, position = bytearray(), [], 0
+    legacy_spans = former_comment_spans(text) if legacy_rules else []
+    for begin, end in joined_spans([*comment_spans(text, media_type), *legacy_spans]):
+        shared += text[position:begin].encode("utf-8", "surrogateescape")
+        comments.append((len(shared), text[begin:end].encode("utf-8", "surrogateescape")))
+        position = end
+    return (
+        bytes(shared) + text[position:].encode("utf-8", "surrogateescape") if comments else data
+    ), comments
 
 
-def for_others(parsed: ParsedContent, *, as_before: bool = False) -> tuple[ParsedContent, list[Insertion]]:
+def strip_hidden_comments(
+    parsed: ParsedContent, *, legacy_rules: bool = False
+) -> tuple[ParsedContent, list[Insertion]]:
     """Take the hidden comments, such as `<!-- -->`, out of content that is about to be shared. Blocking.
 
     Raises:
@@ -64,19 +70,21 @@ def for_others(parsed: ParsedContent, *, as_before: bool = False) -> tuple[Parse
     """
     path = parsed.path
     # A large text in another encoding is captured as bytes.
-    kind = text_type(path.name) if path is not None and parsed.text is None else parsed.media_type
-    if kind not in (MARKDOWN, HTML):
+    media_type = text_type(path.name) if path is not None and parsed.text is None else parsed.media_type
+    if media_type not in (MARKDOWN, HTML):
         return parsed, []
-    data, found = split(
-        parsed.data or b"" if path is None else _read_if_marked(path), kind, as_before=as_before
+    data, comments = split_hidden_comments(
+        parsed.data or b"" if path is None else _read_if_has_comments(path),
+        media_type,
+        legacy_rules=legacy_rules,
     )
-    if not found:
+    if not comments:
         return parsed, []
     title, excerpt = parsed.title, parsed.excerpt
-    for _, comment in found:
+    for _, comment in comments:
         title = title.replace(comment.decode("utf-8", "replace").strip(), "")
-    if excerpt and kind == MARKDOWN:
-        excerpt = None if as_before else _shared_excerpt(parsed.text or "", excerpt)
+    if excerpt and media_type == MARKDOWN:
+        excerpt = None if legacy_rules else _shared_excerpt(parsed.text or "", excerpt)
     shared = replace(
         parsed,
         title=title,
@@ -87,7 +95,7 @@ def for_others(parsed: ParsedContent, *, as_before: bool = False) -> tuple[Parse
         is_copied=False,
         size=len(data),
     )
-    return shared, found
+    return shared, comments
 
 
 def _shared_excerpt(text: str, excerpt: str) -> str:
@@ -103,10 +111,10 @@ def _shared_excerpt(text: str, excerpt: str) -> str:
 
 def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
     """List the hidden comments, such as `<!-- -->`, that pkn removed from a text before sharing it."""
-    return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
+    return read_insertions(stored.record for stored in hidden_records(db, record.item_id, record.id))
 
 
-def former_comments(parsed: ParsedContent) -> set[bytes]:
+def find_legacy_comments(parsed: ParsedContent) -> set[bytes]:
     """Collect the passages that pkn 0.4.0 hid, and that are no comments today."""
     text = (parsed.text or "") if parsed.media_type == MARKDOWN else ""
     spans = former_comment_spans(text)
@@ -116,29 +124,35 @@ def former_comments(parsed: ParsedContent) -> set[bytes]:
     return {passage.encode("utf-8", "replace") for passage in passages}
 
 
-def was_hidden(db: sqlite3.Connection, passages: set[bytes], items: Iterable[Cid], me: AuthorId) -> bool:
+def was_hidden_by_user(
+    db: sqlite3.Connection, passages: set[bytes], items: Iterable[Cid], me: AuthorId
+) -> bool:
     """Tell whether the user's last version of one of the items hid one of the passages.
 
     Only their beginnings count, or a changed word in a passage would reveal the others.
     """
     beginnings = tuple({passage[: len("%%i in (")] for passage in passages})
-    own = (held for item in items for held in last_by(db, item, me, state_of(db, item).heads))
+    own_versions = (version for item in items for version in last_by(db, item, me, state_of(db, item).heads))
     return any(
-        hidden.strip().startswith(beginnings) for held in own for _, hidden in insertions_of(db, held.record)
+        hidden.strip().startswith(beginnings)
+        for version in own_versions
+        for _, hidden in insertions_of(db, version.record)
     )
 
 
-def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
+def restore_hidden_comments(db: sqlite3.Connection, record: Record, text: str) -> str:
     """Put the author-only comments (`<!-- -->`) back into a text that the user published without them."""
-    found = insertions_of(db, record)
-    return inserted(text.encode(), found).decode("utf-8", "replace") if found else text
+    comments = insertions_of(db, record)
+    return inserted(text.encode(), comments).decode("utf-8", "replace") if comments else text
 
 
-def own_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord, text: str, me: AuthorId) -> str:
+def restore_own_comments(
+    db: sqlite3.Connection, files: BlockFiles, version: StoredRecord, text: str, me: AuthorId
+) -> str:
     """Put the user's hidden comments, such as `<!-- -->`, back into a shared text."""
-    if held.record.author == me:
-        return as_written(db, held.record, text)
-    return with_earlier_comments(db, files, [held], text, me)
+    if version.record.author == me:
+        return restore_hidden_comments(db, version.record, text)
+    return with_earlier_comments(db, files, [version], text, me)
 
 
 def with_earlier_comments(
@@ -148,35 +162,42 @@ def with_earlier_comments(
     query = "SELECT 1 FROM record WHERE item = ? AND kind = ? LIMIT 1"
     if db.execute(query, (bases[0].record.item_id, HIDDEN)).fetchone() is None:
         return text
-    last = last_by(db, bases[0].record.item_id, me, [one.record.id for one in bases])
+    last_own_versions = last_by(db, bases[0].record.item_id, me, [base.record.id for base in bases])
     item = bases[0].record.body
-    kind = item.payload.type if isinstance(item, Item) and item.payload is not None else None
-    shared, typed = split(text.encode("utf-8", "replace"), kind)
-    shifted = list(typed)
-    for own in last:
-        known = {comment.strip() for _, comment in shifted}
-        if missing := [one for one in insertions_of(db, own.record) if one[1].strip() not in known]:
-            before = read_text(db, files, own, most=SHOWN_TEXT_BYTES) or ""
-            shifted += _shifted(missing, before.encode(), shared)
-    return text if shifted == typed else _with_comments(shared, shifted, kind) or text
+    media_type = item.payload.type if isinstance(item, Item) and item.payload is not None else None
+    shared, typed_comments = split_hidden_comments(text.encode("utf-8", "replace"), media_type)
+    comments = list(typed_comments)
+    for own_version in last_own_versions:
+        known = {comment.strip() for _, comment in comments}
+        if missing := [
+            insertion
+            for insertion in insertions_of(db, own_version.record)
+            if insertion[1].strip() not in known
+        ]:
+            old_text = read_text(db, files, own_version, most=SHOWN_TEXT_BYTES) or ""
+            comments += _relocate_comments(missing, old_text.encode(), shared)
+    return text if comments == typed_comments else _insert_comments(shared, comments, media_type) or text
 
 
-def with_comments_of(own: str, changed: str, media_type: str | None) -> str:
-    """Copy the hidden comments (`<!-- -->`) of the text `own` into `changed`, an edit that has none.
+def copy_hidden_comments(original: str, changed: str, media_type: str | None) -> str:
+    """Copy the hidden comments (`<!-- -->`) of the text `original` into `changed`, an edit that has none.
 
     A comment is kept even if its line was deleted.
     """
-    before, comments = split(own.encode("utf-8", "replace"), media_type)
+    before, comments = split_hidden_comments(original.encode("utf-8", "replace"), media_type)
     after = changed.encode("utf-8", "replace")
-    return _with_comments(after, list(_shifted(comments, before, after)), media_type) or changed
+    return _insert_comments(after, list(_relocate_comments(comments, before, after)), media_type) or changed
 
 
-def _with_comments(shared: bytes, shifted: Sequence[Insertion], kind: str | None) -> str | None:
+def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: str | None) -> str | None:
     # A comment that has come to lie in code would be published with the next edit.
-    for places in (sorted(shifted, key=lambda one: one[0]), [(0, _as_line(one)) for _, one in shifted]):
-        whole = (data := inserted(shared, places)).decode("utf-8", "replace")
-        if split(data, kind)[0] == shared and stays_hidden(whole, [whole], kind):
-            return whole
+    for insertions in (
+        sorted(comments, key=lambda insertion: insertion[0]),
+        [(0, _comment_as_line(comment)) for _, comment in comments],
+    ):
+        text = (data := inserted(shared, insertions)).decode("utf-8", "replace")
+        if split_hidden_comments(data, media_type)[0] == shared and stays_hidden(text, [text], media_type):
+            return text
     return None
 
 
@@ -189,40 +210,43 @@ def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> b
     if not comments:
         return True
     body = read_front_matter(text).body if media_type == MARKDOWN else text
-    after, *before = (without_comments(one, media_type) for one in (body, *sources))
+    after, *before = (without_comments(variant, media_type) for variant in (body, *sources))
     lines = {line.strip() for comment in comments for line in comment.split("\n")} - {""}
-    return all(after.count(line) <= sum(one.count(line) for one in before) for line in lines)
+    return all(after.count(line) <= sum(source_text.count(line) for source_text in before) for line in lines)
 
 
-def _shifted(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
+def _relocate_comments(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
     """Work out where the hidden comments of the text `before` belong in its edited form `after`.
 
     A comment whose line has changed goes below the nearest unchanged line above it.
     """
     old, new = before.split(b"\n"), after.split(b"\n")
     old_starts, new_starts = ([0, *accumulate(len(line) + 1 for line in lines[:-1])] for lines in (old, new))
-    same: dict[int, int] = {}
+    line_map: dict[int, int] = {}
     with suppress(TooDifferent):
         texts = [[line.rstrip(b"\r").decode("latin-1") for line in lines] for lines in (old, new)]
         blocks = LineMatcher(None, texts[0], texts[1]).get_matching_blocks()
-        same = {one.a + step: one.b + step for one in blocks for step in range(one.size)}
-    kept = sorted(same)
-    for at, comment in insertions:
-        line = bisect_right(old_starts, at) - 1
-        if line in same:
-            yield new_starts[same[line]] + at - old_starts[line], comment
+        line_map = {block.a + step: block.b + step for block in blocks for step in range(block.size)}
+    unchanged_lines = sorted(line_map)
+    for offset, comment in insertions:
+        line = bisect_right(old_starts, offset) - 1
+        if line in line_map:
+            yield new_starts[line_map[line]] + offset - old_starts[line], comment
         else:
-            above = bisect_right(kept, line)
-            yield new_starts[min(same[kept[above - 1]] + 1, len(new) - 1) if above else 0], _as_line(comment)
+            above = bisect_right(unchanged_lines, line)
+            yield (
+                new_starts[min(line_map[unchanged_lines[above - 1]] + 1, len(new) - 1) if above else 0],
+                _comment_as_line(comment),
+            )
 
 
-def _as_line(comment: bytes) -> bytes:
+def _comment_as_line(comment: bytes) -> bytes:
     comment = comment.strip()
     closing = b"%%" if comment.startswith(b"%%") else b"-->"
     return comment + (b"" if comment.endswith(closing) else b"\n" + closing) + b"\n"
 
 
-def _read_if_marked(path: Path) -> bytes:
+def _read_if_has_comments(path: Path) -> bytes:
     """Read a whole file if it may have hidden comments (`<!--` or `%%`). Otherwise return empty bytes."""
     try:
         with open_regular(path) as file:

@@ -23,7 +23,7 @@ from pknd.storage.store.records.recognised import recognised_in
 
 
 @contextmanager
-def opened(parsed: ParsedContent) -> Iterator[tuple[Read, int]]:
+def open_content(parsed: ParsedContent) -> Iterator[tuple[Read, int]]:
     """Open a file or text for reading. Yield a `read(offset, count)` function and the size in bytes."""
     if parsed.path is None:
         data = parsed.data or b""
@@ -31,15 +31,15 @@ def opened(parsed: ParsedContent) -> Iterator[tuple[Read, int]]:
         return
     with open_regular(parsed.path) as file:
         descriptor = file.fileno()
-        yield lambda at, count: system.read_at(descriptor, count, at), os.fstat(descriptor).st_size
+        yield lambda offset, count: system.read_at(descriptor, count, offset), os.fstat(descriptor).st_size
 
 
-def described(parsed: ParsedContent, reader: MediaReader) -> ParsedContent:
+def add_media_metadata(parsed: ParsedContent, reader: MediaReader) -> ParsedContent:
     """Fill in the title, date and text of a media file or document by parsing it."""
     if parsed.text is not None or (parsed.data is None and parsed.path is None):
         return parsed
     # This blocks for up to 25 seconds.
-    facts = _facts(parsed, reader)
+    facts = _read_metadata(parsed, reader)
     if facts is None:
         return parsed
     return replace(
@@ -53,7 +53,7 @@ def described(parsed: ParsedContent, reader: MediaReader) -> ParsedContent:
     )
 
 
-def keep_text(db: sqlite3.Connection, rowid: int, record: Record, parsed: ParsedContent) -> None:
+def store_document_text(db: sqlite3.Connection, rowid: int, record: Record, parsed: ParsedContent) -> None:
     """Store the text of a newly published document, such as a PDF, so that it can be searched.
 
     If the text has not been extracted yet, queue the document for extraction.
@@ -69,7 +69,7 @@ def keep_text(db: sqlite3.Connection, rowid: int, record: Record, parsed: Parsed
         read_later(db, rowid)
 
 
-def _facts(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
+def _read_metadata(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
     media_type = parsed.media_type
     kind = document_format(media_type, parsed.name)
     if kind is None and suffix_of(parsed.name or "") in UNREAD_SUFFIXES:
@@ -77,7 +77,7 @@ def _facts(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
     if kind is None and (not is_medium(media_type) or media_type.startswith("image/")):
         return None
     try:
-        with opened(parsed) as (read, size):
+        with open_content(parsed) as (read, size):
             return reader.facts(media_type, read, size) if kind is None else reader.document(kind, read, size)
     except OSError:
         # Signing reads the file next, and reports the error.

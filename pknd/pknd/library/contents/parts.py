@@ -10,7 +10,7 @@ from pknd.storage.store.contents.reading import chunks, read_chunk
 from pknd.storage.store.store import Store
 
 
-def part_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
+def make_range_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
     """Make a blocking `read(offset, count)` function for an item's content. Use it in a worker thread.
 
     Both functions raise LookupError if a block that they need is not downloaded. They raise BadManifest or
@@ -18,25 +18,25 @@ def part_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
     """
     files = store.files
     cids = store.read_now(lambda db: chunks(db, payload, files))
-    step = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
-    last: tuple[int, bytes] = (-1, b"")
+    chunk_size = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
+    cached_chunk: tuple[int, bytes] = (-1, b"")
 
-    def chunk(number: int) -> bytes:
-        nonlocal last
-        if last[0] != number:
-            found = store.read_now(lambda db: read_chunk(db, files, payload, number, cids[number]))
-            last = (number, found)
-        return last[1]
+    def get_chunk(number: int) -> bytes:
+        nonlocal cached_chunk
+        if cached_chunk[0] != number:
+            data = store.read_now(lambda db: read_chunk(db, files, payload, number, cids[number]))
+            cached_chunk = (number, data)
+        return cached_chunk[1]
 
-    def read(at: int, count: int) -> bytes:
-        end = min(at + count, payload.size)
+    def read(offset: int, count: int) -> bytes:
+        end = min(offset + count, payload.size)
         parts = []
-        while at < end:
-            number, skipped = divmod(at, step)
-            parts.append(chunk(number)[skipped : skipped + end - at])
+        while offset < end:
+            number, skipped = divmod(offset, chunk_size)
+            parts.append(get_chunk(number)[skipped : skipped + end - offset])
             if not parts[-1]:
                 raise LookupError("the payload is shorter than it says")
-            at += len(parts[-1])
+            offset += len(parts[-1])
         return b"".join(parts)
 
     return read

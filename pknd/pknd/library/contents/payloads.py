@@ -24,8 +24,8 @@ from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
-from pknd.library.contents.hidden_comments import for_others
-from pknd.library.contents.media_texts import opened
+from pknd.library.contents.hidden_comments import strip_hidden_comments
+from pknd.library.contents.media_texts import open_content
 from pknd.storage.store.contents.own_pieces import Piece, length_of, read_content
 
 PAYLOAD_KEY_BYTES = 32
@@ -50,11 +50,11 @@ class PlannedPayload:
     payload: Payload
     blocks: tuple[tuple[Cid, bytes], ...]
     reference: FileReference | None = None
-    is_copied: bool = False  # The file is temporary, so the store must copy it.
+    needs_copy: bool = False  # The file is temporary, so the store must copy it.
     same_as: Cid | None = None  # A version that already has these blocks.
 
 
-def same_payload(version: Record) -> PlannedPayload:
+def reuse_payload(version: Record) -> PlannedPayload:
     """Plan a new version's content to be the same as that of `version`, without storing it twice."""
     item = version.body
     if not isinstance(item, Item) or item.payload is None:
@@ -63,87 +63,92 @@ def same_payload(version: Record) -> PlannedPayload:
 
 
 def plan_payload(
-    parsed: ParsedContent, *, sealed: bool, random_bytes: Callable[[int], bytes], traces: bool
+    parsed: ParsedContent, *, sealed: bool, random_bytes: Callable[[int], bytes], keep_metadata: bool
 ) -> PlannedPayload | None:
     """Split content into hashed blocks. Return None if there is no content. Blocking.
 
-    Camera metadata is removed from pictures and videos, unless `traces` is true.
+    Camera metadata is removed from pictures and videos, unless `keep_metadata` is true.
 
     Raises:
         CaptureError: the file cannot be read, or changed while it was read.
     """
     key = random_bytes(PAYLOAD_KEY_BYTES) if sealed else None
     if parsed.path is not None:
-        planned = _plan_file(parsed.path, parsed.media_type, key, traces=traces)
-        return replace(planned, is_copied=parsed.is_copied)
+        planned = _plan_file(parsed.path, parsed.media_type, key, keep_metadata=keep_metadata)
+        return replace(planned, needs_copy=parsed.is_copied)
     if parsed.data is None:
         return None
-    data = parsed.data if traces else without_traces(parsed.data)
+    data = parsed.data if keep_metadata else without_traces(parsed.data)
     leaves = cut(data, key=key)
     entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in leaves]
     root, manifests = build_tree(entries)
     payload = Payload(parsed.media_type, len(data), root, key)
     return PlannedPayload(
-        payload, (*((e.cid, leaf) for e, leaf in zip(entries, leaves, strict=True)), *manifests)
+        payload, (*((entry.cid, leaf) for entry, leaf in zip(entries, leaves, strict=True)), *manifests)
     )
 
 
-def is_content_of(parsed: ParsedContent, payload: Payload, *, traces: bool) -> bool:
+def is_content_of(parsed: ParsedContent, payload: Payload, *, verbatim: bool) -> bool:
     """Tell whether a file or text is the same as some already published content. Blocking."""
     # Sealed under the same key, the same content has the same name.
     key = payload.key
     try:
-        # Unless `traces` is set, camera metadata and hidden comments do not count.
+        # Unless `verbatim` is set, camera metadata and hidden comments do not count.
         plan = plan_payload(
-            parsed if traces else for_others(parsed)[0],
+            parsed if verbatim else strip_hidden_comments(parsed)[0],
             sealed=key is not None,
             random_bytes=lambda count: key or bytes(count),
-            traces=traces,
+            keep_metadata=verbatim,
         )
     except CaptureError:
         return False
     return plan is not None and plan.payload.cid == payload.cid
 
 
-def content_sizes(parsed: ParsedContent) -> set[int]:
+def possible_sizes(parsed: ParsedContent) -> set[int]:
     """Return a file's possible published sizes: whole, without camera metadata, without hidden comments."""
     try:
-        with opened(parsed) as (read, size):
+        with open_content(parsed) as (read, size):
             # Whole, without camera metadata, and without hidden comments.
-            return {size, length_of(cleaned(read, size).pieces, size), for_others(parsed)[0].size}
+            return {size, length_of(cleaned(read, size).pieces, size), strip_hidden_comments(parsed)[0].size}
     except (OSError, CaptureError):
         return {parsed.size}
 
 
-def keeps_place(parsed: ParsedContent) -> bool:
+def retains_location(parsed: ParsedContent) -> bool:
     """Tell whether a picture or video may still reveal its GPS location after metadata is removed."""
     if parsed.text is not None:
         return False
     try:
-        with opened(parsed) as (read, size):
+        with open_content(parsed) as (read, size):
             return tells_place(read, size)
     except OSError:
         return False
 
 
-def _plan_file(path: Path, media_type: str, key: bytes | None, *, traces: bool) -> PlannedPayload:
+def _plan_file(path: Path, media_type: str, key: bytes | None, *, keep_metadata: bool) -> PlannedPayload:
     try:
         with open_regular(path) as file:
             descriptor = file.fileno()
-            before = os.fstat(descriptor)
-            size = before.st_size
+            stat_before = os.fstat(descriptor)
+            size = stat_before.st_size
             pieces = (
                 ()
-                if traces
-                else cleaned(lambda at, count: system.read_at(descriptor, count, at), size).pieces
+                if keep_metadata
+                else cleaned(lambda offset, count: system.read_at(descriptor, count, offset), size).pieces
             )
-            entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in _leaves(descriptor, pieces, key)]
-            after = os.fstat(descriptor)
+            entries = [
+                ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in _read_leaves(descriptor, pieces, key)
+            ]
+            stat_after = os.fstat(descriptor)
     except OSError as error:
         raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
     length = length_of(pieces, size)
-    is_whole = sum(entry.length for entry in entries) == stored_size(length, sealed=key is not None)
-    if (before.st_size, before.st_mtime_ns) != (after.st_size, after.st_mtime_ns) or not is_whole:
+    is_complete = sum(entry.length for entry in entries) == stored_size(length, sealed=key is not None)
+    if (stat_before.st_size, stat_before.st_mtime_ns) != (
+        stat_after.st_size,
+        stat_after.st_mtime_ns,
+    ) or not is_complete:
         raise CaptureError(
             "changed",
             f"{shown(path)} changed while it was read",
@@ -151,13 +156,13 @@ def _plan_file(path: Path, media_type: str, key: bytes | None, *, traces: bool) 
         )
     root, manifests = build_tree(entries)
     chunks = tuple(entry.cid for entry in entries)
-    reference = FileReference(path, after.st_size, after.st_mtime_ns, key, chunks, pieces)
+    reference = FileReference(path, stat_after.st_size, stat_after.st_mtime_ns, key, chunks, pieces)
     return PlannedPayload(Payload(media_type, length, root, key), tuple(manifests), reference)
 
 
-def _leaves(descriptor: int, pieces: Sequence[Piece], key: bytes | None) -> Iterator[bytes]:
-    step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
+def _read_leaves(descriptor: int, pieces: Sequence[Piece], key: bytes | None) -> Iterator[bytes]:
+    chunk_size = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     number = 0
-    while part := read_content(descriptor, pieces, number * step, step):
+    while part := read_content(descriptor, pieces, number * chunk_size, chunk_size):
         yield part if key is None else seal_chunk(key, number, part)
         number += 1

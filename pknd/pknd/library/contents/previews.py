@@ -23,7 +23,7 @@ from pknd.base.threads import background_threads
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.media.reader import MediaReader, Read, is_medium
 from pknd.formats.missing_text import GAPS, SCANS, Problem, missing_text
-from pknd.library.contents.parts import part_reader
+from pknd.library.contents.parts import make_range_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.recognition import RecognitionJob, job_of
@@ -32,8 +32,8 @@ from pknd.storage.store.records.lookup import StoredRecord, get, get_row
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
-SMALL_PIXELS = 480
-SHOWN_CHARS = 1024 * 1024
+THUMBNAIL_PIXELS = 480
+MAX_DOCUMENT_CHARS = 1024 * 1024
 """Maximum length of the text shown for a document, about 400 printed pages."""
 _PARTLY_RECOGNISED = "only a part of its words has been recognised"
 _MAX_LISTED_DOCUMENTS = 10
@@ -44,7 +44,7 @@ _MAX_LAYOUTS = 4
 
 They are cached because the browser requests a rendering's pictures right after the rendering.
 """
-_Found = TypeVar("_Found")
+_Result = TypeVar("_Result")
 
 
 class Media:
@@ -54,126 +54,135 @@ class Media:
         self._store = store
         self.reader = reader
         self._thread = background_threads(1, "pkn-media")
-        self._facts, self._small = Memo(_MAX_CACHE_ENTRIES), Memo(_MAX_CACHE_ENTRIES)
-        self._layouts = Memo(_MAX_LAYOUTS)
+        self._metadata_cache, self._thumbnail_cache = Memo(_MAX_CACHE_ENTRIES), Memo(_MAX_CACHE_ENTRIES)
+        self._layout_cache = Memo(_MAX_LAYOUTS)
 
-    async def layout(self, held: StoredRecord, *, retries: bool = True) -> Facts | None:
+    async def render_document(self, version: StoredRecord, *, retry_if_busy: bool = True) -> Facts | None:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
-        kind, key = document_of(held.record), held.record.id
+        kind, key = document_of(version.record), version.record.id
         if kind is None or kind.suffixes[0] not in STRUCTURED_SUFFIXES:
             return None
-        slot: Slot[Facts] = self._layouts.slot(key)
-        if (found := slot.value) is None or (retries and found.problem is Problem.BUSY):
-            found = await self._read_now(
-                held, lambda payload, part: self.reader.layout(kind, part, payload.size)
+        slot: Slot[Facts] = self._layout_cache.slot(key)
+        if (layout := slot.value) is None or (retry_if_busy and layout.problem is Problem.BUSY):
+            layout = await self._read_in_thread(
+                version, lambda payload, read_range: self.reader.layout(kind, read_range, payload.size)
             )
-            if found is not None and found.problem is not Problem.READER:
-                slot.keep(found)
-        return found
+            if layout is not None and layout.problem is not Problem.READER:
+                slot.keep(layout)
+        return layout
 
-    async def picture(self, held: StoredRecord, number: str) -> tuple[str, bytes] | None:
+    async def document_picture(self, version: StoredRecord, number: str) -> tuple[str, bytes] | None:
         """Return the media type and bytes of picture `number` in a document's HTML rendering."""
-        layout = await self.layout(held, retries=False)
-        name = {str(at): one for at, one in enumerate(layout.pictures if layout else ())}.get(number, "")
+        layout = await self.render_document(version, retry_if_busy=False)
+        name = {
+            str(index): picture_name for index, picture_name in enumerate(layout.pictures if layout else ())
+        }.get(number, "")
         if (kind := PICTURE_TYPES.get(suffix_of(name))) is None:
             return None
-        data = await self._read_now(held, lambda payload, part: self.reader.picture(name, part, payload.size))
+        data = await self._read_in_thread(
+            version, lambda payload, read_range: self.reader.picture(name, read_range, payload.size)
+        )
         return None if data is None else (kind, data)
 
-    async def facts(self, held: StoredRecord) -> Facts:
+    async def metadata(self, version: StoredRecord) -> Facts:
         """Return an item's media metadata, such as width. It is empty if the content is unreadable."""
 
-        def read(payload: Payload, part: Read) -> Facts | None:
-            return self.reader.facts(payload.type, part, payload.size, text=False)
+        def read(payload: Payload, read_range: Read) -> Facts | None:
+            return self.reader.facts(payload.type, read_range, payload.size, text=False)
 
-        return await self._read(held, self._facts, read) or Facts()
+        return await self._read_cached(version, self._metadata_cache, read) or Facts()
 
-    async def text(self, held: StoredRecord) -> str | None:
+    async def text(self, version: StoredRecord) -> str | None:
         """Return the text extracted from a document, if it has any."""
-        found = await self.document(held)
-        return None if found is None else found.text or None
+        document = await self.extract_document(version)
+        return None if document is None else document.text or None
 
-    async def document(self, held: StoredRecord) -> DocumentText | None:
+    async def extract_document(self, version: StoredRecord) -> DocumentText | None:
         """Extract the text of a stored document, such as a PDF."""
-        if (kind := document_of(held.record)) is None:
+        if (kind := document_of(version.record)) is None:
             return None
-        if (kept := await self._store.read(lambda db: document_text(db, held.rowid))) is not None:
-            return kept
+        if (cached := await self._store.read(lambda db: document_text(db, version.rowid))) is not None:
+            return cached
 
         # It is an earlier version, or the background reader has not reached it.
-        def read(payload: Payload, part: Read) -> DocumentText:
-            facts = self.reader.document(kind, part, payload.size)
+        def read(payload: Payload, read_range: Read) -> DocumentText:
+            facts = self.reader.document(kind, read_range, payload.size)
             return DocumentText(facts.text, facts.problem)
 
         # None if the document is not downloaded.
-        return await self._read_now(held, read)
+        return await self._read_in_thread(version, read)
 
-    async def with_document(self, detail: ItemDetail, held: StoredRecord) -> ItemDetail:
+    async def with_document_text(self, detail: ItemDetail, version: StoredRecord) -> ItemDetail:
         """Add a file's extracted text and recognised words to the details shown for an item."""
-        found = await self.document(held)
-        shown = detail if found is None else _with_text(detail, found.text, found.missing_text)
+        document = await self.extract_document(version)
+        extended = detail if document is None else _with_text(detail, document.text, document.missing_text)
         # An episode's page shows the words of its recording. No search for them leads to a transcript.
         if detail.media_type == "text/plain" and detail.spoken:
-            return shown
+            return extended
         if not (detail.kind == "file" or detail.recordings):
-            return shown
-        file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
-        return await self._store.read(lambda db: _with_words(db, shown, found or DocumentText(""), file))
+            return extended
+        file = parse_cid(detail.recordings[0].id) if detail.recordings else version.record.id
+        return await self._store.read(
+            lambda db: _with_recognised_words(db, extended, document or DocumentText(""), file)
+        )
 
     async def alerts(self, me: AuthorId) -> list[Alert]:
         """Report the user's documents whose text could not be extracted, grouped by reason."""
 
-        def work(db: sqlite3.Connection) -> list[Alert]:
-            rows: dict[str | None, list[int]] = {}
+        def read_alerts(db: sqlite3.Connection) -> list[Alert]:
+            rows_by_reason: dict[str | None, list[int]] = {}
             for row, problem, has_text in problems_of(db, me):
-                held = get_row(db, row) if problem in SCANS else None
-                if held is None or not stored_words(db, held.record).is_complete:
-                    rows.setdefault(missing_text(problem, in_part=has_text), []).append(row)
-            return [Alert("missing-text", f"{_named(db, some)}: {said}") for said, some in rows.items()]
+                version = get_row(db, row) if problem in SCANS else None
+                if version is None or not stored_words(db, version.record).is_complete:
+                    rows_by_reason.setdefault(missing_text(problem, in_part=has_text), []).append(row)
+            return [
+                Alert("missing-text", f"{_describe_documents(db, rows)}: {reason}")
+                for reason, rows in rows_by_reason.items()
+            ]
 
-        return await self._store.read(work)
+        return await self._store.read(read_alerts)
 
-    async def small_picture(self, held: StoredRecord) -> bytes | None:
+    async def thumbnail(self, version: StoredRecord) -> bytes | None:
         """Return a JPEG thumbnail of a picture, or of an audio file's cover."""
 
-        def read(payload: Payload, part: Read) -> bytes | None:
-            return self.reader.small_picture(payload.type, part, payload.size, most=SMALL_PIXELS)
+        def read(payload: Payload, read_range: Read) -> bytes | None:
+            return self.reader.small_picture(payload.type, read_range, payload.size, most=THUMBNAIL_PIXELS)
 
-        return await self._read(held, self._small, read)
+        return await self._read_cached(version, self._thumbnail_cache, read)
 
-    async def _read(
+    async def _read_cached(
         self,
-        held: StoredRecord,
-        known: Memo,
-        read: Callable[[Payload, Read], _Found | None],
-    ) -> _Found | None:
-        item = held.record.body
+        version: StoredRecord,
+        cache: Memo,
+        read: Callable[[Payload, Read], _Result | None],
+    ) -> _Result | None:
+        item = version.record.body
         payload = item.payload if isinstance(item, Item) else None
         if payload is None or not is_medium(payload.type):
             return None
         # The id of a record, not of its content: that of a sealed one is another each time anyway.
-        slot: Slot[tuple[_Found | None]] = known.slot(held.record.id)
-        if (found := slot.value) is None:
-            if not await self._store.read(lambda db: is_complete(db, held.rowid)):
+        slot: Slot[tuple[_Result | None]] = cache.slot(version.record.id)
+        if (cached := slot.value) is None:
+            if not await self._store.read(lambda db: is_complete(db, version.rowid)):
                 return None
-            found = slot.keep((await self._read_now(held, read),))
-        return found[0]
+            cached = slot.keep((await self._read_in_thread(version, read),))
+        return cached[0]
 
-    async def _read_now(
-        self, held: StoredRecord, read: Callable[[Payload, Read], _Found | None]
-    ) -> _Found | None:
-        item = held.record.body
+    async def _read_in_thread(
+        self, version: StoredRecord, read: Callable[[Payload, Read], _Result | None]
+    ) -> _Result | None:
+        item = version.record.body
         payload = item.payload if isinstance(item, Item) else None
-        if payload is None or not await self._store.read(lambda db: is_complete(db, held.rowid)):
+        if payload is None or not await self._store.read(lambda db: is_complete(db, version.rowid)):
             return None
 
-        def work() -> _Found | None:
+        def read_content() -> _Result | None:
             try:
-                return read(payload, part_reader(self._store, payload))
+                return read(payload, make_range_reader(self._store, payload))
             except (LookupError, OriginalChanged, BadManifest, BadChunk):
                 return None
 
-        return await asyncio.get_running_loop().run_in_executor(self._thread, work)
+        return await asyncio.get_running_loop().run_in_executor(self._thread, read_content)
 
     def close(self) -> None:
         """End the worker thread and the child process that parses media."""
@@ -184,33 +193,39 @@ class Media:
 def _with_text(detail: ItemDetail, text: str, missing: str | None) -> ItemDetail:
     return replace(
         detail,
-        document_text=text[:SHOWN_CHARS].replace(PAGE_BREAK, "") or None,
-        document_cut=len(text) > SHOWN_CHARS,
+        document_text=text[:MAX_DOCUMENT_CHARS].replace(PAGE_BREAK, "") or None,
+        document_cut=len(text) > MAX_DOCUMENT_CHARS,
         missing_text=missing,
     )
 
 
-def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText, file: Cid) -> ItemDetail:
+def _with_recognised_words(
+    db: sqlite3.Connection, detail: ItemDetail, document: DocumentText, file: Cid
+) -> ItemDetail:
     """Add the recognised words of a file to the details of an item that shows it."""
-    if (held := get(db, file)) is None:
+    if (version := get(db, file)) is None:
         return detail
-    words, kind, missing = stored_words(db, held.record), recognition_kind_of(held.record), found.missing_text
+    words, kind, missing = (
+        stored_words(db, version.record),
+        recognition_kind_of(version.record),
+        document.missing_text,
+    )
     if not detail.spoken:
-        detail = replace(detail, recognition=_outcome(job_of(db, held), words))
+        detail = replace(detail, recognition=_recognition_outcome(job_of(db, version), words))
     if not words.parts:
         return detail
     spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
     if detail.spoken:
         # The transcript came later, and is better. Search still finds the recording by these words.
         return replace(detail, recognised=bool(spoken), heard=spoken)
-    if found.problem is None or found.problem in SCANS:
+    if document.problem is None or document.problem in SCANS:
         missing = None if words.is_complete and not words.has_gaps else _PARTLY_RECOGNISED
     if detail.kind == "file":
-        detail = _with_text(detail, words.to_text(kind, found.text), missing)
+        detail = _with_text(detail, words.to_text(kind, document.text), missing)
     return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
 
 
-def _outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:
+def _recognition_outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:
     """Tell what came of a file. Another computer may have read what this one could not."""
     if words.has_gaps or (job.problem and not words.is_complete):
         return RecognitionOutcome(UNREADABLE, job.problem or GAPS)
@@ -219,9 +234,11 @@ def _outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome |
     return RecognitionOutcome(READ) if words.paragraphs else None
 
 
-def _named(db: sqlite3.Connection, rows: list[int]) -> str:
+def _describe_documents(db: sqlite3.Connection, rows: list[int]) -> str:
     items = [
-        held.record.body for row in rows[:_MAX_LISTED_DOCUMENTS] if (held := get_row(db, row)) is not None
+        version.record.body
+        for row in rows[:_MAX_LISTED_DOCUMENTS]
+        if (version := get_row(db, row)) is not None
     ]
     names = ", ".join(item.name or item.title for item in items if isinstance(item, Item))
     if len(rows) == 1:

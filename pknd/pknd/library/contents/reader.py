@@ -17,7 +17,7 @@ from pkn_protocol.records.walk import PayloadWalk, check_length
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
-from pknd.library.contents.saved_files import allowed_by, note_saved, note_taken
+from pknd.library.contents.saved_files import record_saved_file, record_saved_versions, widest_copy_audience
 from pknd.library.references import find_item
 from pknd.network.contents.fetcher import Fetcher, SharedDownload
 from pknd.network.contents.originals import readopt_own_files
@@ -28,12 +28,12 @@ from pknd.storage.store.contents.reading import opened
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.lookup import StoredRecord, get
 
-_PUT_BACK = "put the file back, or import it as it is now"
-_TELL_EVERY_S = 0.1
+_RESTORE_FILE_HINT = "put the file back, or import it as it is now"
+_PROGRESS_INTERVAL_SECONDS = 0.1
 """Seconds between two progress reports."""
-_GLANCE_SECONDS = 0.01
+_MIN_COUNTED_WAIT_SECONDS = 0.01
 """A shorter wait only starts the download, and does not count as the one wait for a text."""
-_ABSENT_SECONDS = 0.5
+_OFFLINE_WAIT_SECONDS = 0.5
 """Seconds to wait for a text whose author is not connected. Another member may have a copy."""
 _MAX_TIMED_OUT_IDS = 1000
 """Number of timed-out text downloads to remember. A forgotten text is waited for once more."""
@@ -48,212 +48,242 @@ class ContentReader:
         self._env = env
         self._fetcher = fetcher
         self._online = online  # Lists the connected people.
-        self._waited: deque[Cid] = deque(maxlen=_MAX_TIMED_OUT_IDS)
+        self._timed_out_ids: deque[Cid] = deque(maxlen=_MAX_TIMED_OUT_IDS)
 
-    async def bring(self, held: StoredRecord, timeout_s: float) -> bool:
+    async def download(self, version: StoredRecord, timeout_s: float) -> bool:
         """Download an item's content. Tell whether the download finished within `timeout_s`.
 
         Raises:
             DomainError: the item's source file has changed, and no peer is connected.
         """
         # Do not read a changed source file again: a large file would delay showing the item.
-        await self._look_at_original(held, reads_again=False)
-        await self._let_go_of_spoiled(held)
+        await self._check_source_file(version, reread=False)
+        await self._delete_damaged_blocks(version)
         # After a timeout, the download continues in the background.
-        return await self._fetcher.fetch(held, timeout_s)
+        return await self._fetcher.fetch(version, timeout_s)
 
-    async def bring_once(self, held: StoredRecord, timeout_s: float) -> bool:
+    async def download_optional(self, version: StoredRecord, timeout_s: float) -> bool:
         """Download content that the caller can do without, and tell whether it has arrived.
 
         Only the first call for a version waits, for up to `timeout_s`. Later calls return at once.
         """
-        if held.record.id in self._waited:
+        if version.record.id in self._timed_out_ids:
             timeout_s = 0
-        elif held.record.author not in self._online():
-            timeout_s = min(timeout_s, _ABSENT_SECONDS)
-        is_there = await self.bring(held, timeout_s)
-        if not is_there and timeout_s > _GLANCE_SECONDS and held.record.id not in self._waited:
-            self._waited.append(held.record.id)
-        return is_there
+        elif version.record.author not in self._online():
+            timeout_s = min(timeout_s, _OFFLINE_WAIT_SECONDS)
+        has_arrived = await self.download(version, timeout_s)
+        if (
+            not has_arrived
+            and timeout_s > _MIN_COUNTED_WAIT_SECONDS
+            and version.record.id not in self._timed_out_ids
+        ):
+            self._timed_out_ids.append(version.record.id)
+        return has_arrived
 
-    def problem(self, held: StoredRecord) -> str:
+    def failure_reason(self, version: StoredRecord) -> str:
         """Say why a go-between did not bring an item's content, if one was asked."""
-        return self._fetcher.friend_problems.get(held.record.id, "")
+        return self._fetcher.friend_problems.get(version.record.id, "")
 
-    async def need(self, held: StoredRecord, timeout_s: float) -> None:
+    async def require(self, version: StoredRecord, timeout_s: float) -> None:
         """Download an item's content. Raise DomainError if that takes longer than `timeout_s`."""
-        if not await self.bring(held, timeout_s):
-            raise _unreachable(None, self.problem(held))
+        if not await self.download(version, timeout_s):
+            raise _unreachable_error(None, self.failure_reason(version))
 
     async def payload(
         self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
     ) -> PayloadContent:
         """Open a byte range of an item's content for streaming."""
-        held, item, payload = await self._item(ref)
+        version, item, payload = await self._find_payload(ref)
         first = min(first, payload.size)
         last = payload.size if last is None else min(last, payload.size)
-        lost = await self._look_at_original(held)
-        chunks = self._chunks(held, payload, first, max(first, last), lost)
+        source_error = await self._check_source_file(version)
+        chunks = self._stream_range(version, payload, first, max(first, last), source_error)
         try:
             async with asyncio.timeout(timeout_s):
-                begin = await anext(chunks, b"")
+                first_chunk = await anext(chunks, b"")
         except TimeoutError:
             await chunks.aclose()
-            raise _unreachable(lost) from None
+            raise _unreachable_error(source_error) from None
         # The caller may save the bytes as a file. Importing that file must not widen the audience.
         if saves and not first and last == payload.size:
-            audience = allowed_by(held.record, self._env.keys.author)
-            await note_saved(
-                self._env.store, begin, last, audience, item=held.record.item_id, is_text=is_text(payload)
+            audience = widest_copy_audience(version.record, self._env.keys.author)
+            await record_saved_file(
+                self._env.store,
+                first_chunk,
+                last,
+                audience,
+                item=version.record.item_id,
+                is_text=is_text(payload),
             )
-            await note_taken(self._env.store, [held.record])
+            await record_saved_versions(self._env.store, [version.record])
         return PayloadContent(
-            payload.type, payload.size, item.name, _with(begin, chunks), first, max(first, last)
+            payload.type,
+            payload.size,
+            item.name,
+            _prepend_chunk(first_chunk, chunks),
+            first,
+            max(first, last),
         )
 
     async def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
         """Download an item's content, and yield progress."""
-        held, item, payload = await self._item(ref)
-        await self._look_at_original(held)
-        await self._let_go_of_spoiled(held)
+        version, item, payload = await self._find_payload(ref)
+        await self._check_source_file(version)
+        await self._delete_damaged_blocks(version)
         deadline = self._env.monotonic() + timeout_s
-        async with self._fetcher.follow_download(held) as fetching:
-            if fetching is None:
+        async with self._fetcher.follow_download(version) as shared_download:
+            if shared_download is None:
                 yield FetchSummary(True, payload.size, payload.size)
                 return
-            download = fetching.download
-            while not fetching.is_done and (left := deadline - self._env.monotonic()) > 0:
-                count = download.changes.count
+            download = shared_download.download
+            while not shared_download.is_done and (seconds_left := deadline - self._env.monotonic()) > 0:
+                change_count = download.changes.count
                 yield Progress(download.done_bytes, download.total_bytes, item.title)
-                await asyncio.wait((fetching.task,), timeout=min(_TELL_EVERY_S, left))
-                if not fetching.is_done:
-                    await _at_most(fetching.wait_for_progress(count), deadline - self._env.monotonic())
-            if fetching.is_done:
-                complete = fetching.result()
+                await asyncio.wait(
+                    (shared_download.task,), timeout=min(_PROGRESS_INTERVAL_SECONDS, seconds_left)
+                )
+                if not shared_download.is_done:
+                    await _wait_up_to(
+                        shared_download.wait_for_progress(change_count), deadline - self._env.monotonic()
+                    )
+            if shared_download.is_done:
+                complete = shared_download.result()
             else:
-                fetching.keeps_running, complete = True, False  # It continues in the background.
+                shared_download.keeps_running, complete = True, False  # It continues in the background.
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done_bytes)
 
-    async def _look_at_original(
-        self, held: StoredRecord, *, reads_again: bool = True
+    async def _check_source_file(
+        self, version: StoredRecord, *, reread: bool = True
     ) -> OriginalChanged | None:
         """Check that the file from which the user published an item is still there and unchanged."""
-        lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
-        if lost is not None and reads_again:
-            await readopt_own_files(self._env.store, (held.rowid,))
-            lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
+        source_error = await self._env.store.read(lambda db: lost_original(db, version.rowid))
+        if source_error is not None and reread:
+            await readopt_own_files(self._env.store, (version.rowid,))
+            source_error = await self._env.store.read(lambda db: lost_original(db, version.rowid))
         # A connected peer may have a copy, so the error is then only returned.
-        if lost is not None and not self._online():
-            raise _unreachable(lost)
-        return lost
+        if source_error is not None and not self._online():
+            raise _unreachable_error(source_error)
+        return source_error
 
-    async def _let_go_of_spoiled(self, held: StoredRecord) -> bool:
+    async def _delete_damaged_blocks(self, version: StoredRecord) -> bool:
         """Delete an item's damaged blocks so that they are downloaded again. Return True if it had any."""
         files = self._env.store.files
         if not files.spoiled:
             return False
-        return bool(await self._env.store.write(lambda db: let_go_of_spoiled(db, files, record=held.rowid)))
+        return bool(
+            await self._env.store.write(lambda db: let_go_of_spoiled(db, files, record=version.rowid))
+        )
 
-    async def _item(self, ref: str) -> tuple[StoredRecord, Item, Payload]:
-        held = await self._env.store.read(lambda db: find_item(db, ref))
-        item = held.record.body
+    async def _find_payload(self, ref: str) -> tuple[StoredRecord, Item, Payload]:
+        version = await self._env.store.read(lambda db: find_item(db, ref))
+        item = version.record.body
         if not isinstance(item, Item) or item.payload is None:
             raise DomainError(ErrorCode.NO_PAYLOAD, "it has no content beyond its summary")
-        return held, item, item.payload
+        return version, item, item.payload
 
-    async def _chunks(
-        self, held: StoredRecord, payload: Payload, first: int, last: int, lost: OriginalChanged | None
+    async def _stream_range(
+        self,
+        version: StoredRecord,
+        payload: Payload,
+        first: int,
+        last: int,
+        source_error: OriginalChanged | None,
     ) -> AsyncGenerator[bytes, None]:
         """Yield the decrypted bytes of one range of an item's content as they arrive."""
         files = self._env.store.files
-        step = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
-        begin, end = first // step, max(first // step + 1, -(-last // step))
-        ahead = ReadAhead(self._env.store)
+        chunk_size = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
+        begin, end = first // chunk_size, max(first // chunk_size + 1, -(-last // chunk_size))
+        read_ahead = ReadAhead(self._env.store)
         author_lacks = False
-        let_go = set[Cid]()
+        refetched_blocks = set[Cid]()
         try:
             walk = PayloadWalk(payload, first=begin * BLOCK_BYTES, last=end * BLOCK_BYTES)
             while walk.wanted is not None:
-                async with self._fetcher.follow_download(held) as fetching:
-                    async for number, block in self._blocks(walk, ahead, fetching):
-                        text = block
+                async with self._fetcher.follow_download(version) as shared_download:
+                    async for number, block in self._stream_blocks(walk, read_ahead, shared_download):
+                        plaintext = block
                         if payload.key is not None:
-                            text = await asyncio.to_thread(opened, payload, number, block)
-                        yield text[max(0, first - number * step) : last - number * step]
-                    if walk.wanted is not None and fetching is not None and fetching.is_done:
-                        fetching.result()
+                            plaintext = await asyncio.to_thread(opened, payload, number, block)
+                        yield plaintext[max(0, first - number * chunk_size) : last - number * chunk_size]
+                    if walk.wanted is not None and shared_download is not None and shared_download.is_done:
+                        shared_download.result()
                         author_lacks = (
-                            fetching.download.is_missing_at_author and held.record.author in self._online()
+                            shared_download.download.is_missing_at_author
+                            and version.record.author in self._online()
                         )
                 if walk.wanted is not None:
                     # Once each: a disk may spoil whatever is written to it.
-                    if walk.wanted.cid in let_go or not await self._let_go_of_spoiled(held):
-                        spoiled = walk.wanted.cid in files.spoiled
-                        if author_lacks and lost is None and not spoiled:
-                            raise await self._changed_by_author(held)
-                        raise _unreachable(lost, self.problem(held), spoiled=spoiled)
-                    let_go.add(walk.wanted.cid)
+                    if walk.wanted.cid in refetched_blocks or not await self._delete_damaged_blocks(version):
+                        is_damaged = walk.wanted.cid in files.spoiled
+                        if author_lacks and source_error is None and not is_damaged:
+                            raise await self._author_changed_error(version)
+                        raise _unreachable_error(
+                            source_error, self.failure_reason(version), is_damaged=is_damaged
+                        )
+                    refetched_blocks.add(walk.wanted.cid)
         except OriginalChanged as error:
-            raise DomainError("original-changed", str(error), _PUT_BACK) from error
+            raise DomainError("original-changed", str(error), _RESTORE_FILE_HINT) from error
         except BadManifest as error:
             raise DomainError(
                 ErrorCode.UNREACHABLE, "the content does not match its author's description"
             ) from error
         finally:
-            ahead.close()
+            read_ahead.close()
 
-    async def _changed_by_author(self, held: StoredRecord) -> DomainError:
+    async def _author_changed_error(self, version: StoredRecord) -> DomainError:
         """Build the error that says that an item's author has changed or removed its file."""
-        now = await self._env.store.read(lambda db: get(db, held.record.id))
+        refreshed = await self._env.store.read(lambda db: get(db, version.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
             "its author has changed or removed the file, and no connected computer has the original",
             "ask the author to publish it again"
-            if now is None or now.head
+            if refreshed is None or refreshed.head
             else Notice(
                 "there is a newer version",
-                NextStep(Step.GET_CONTENT, {"item": cid_text(held.record.item_id)}),
+                NextStep(Step.GET_CONTENT, {"item": cid_text(version.record.item_id)}),
             ),
         )
 
-    async def _blocks(
-        self, walk: PayloadWalk, ahead: ReadAhead, fetching: SharedDownload | None
+    async def _stream_blocks(
+        self, walk: PayloadWalk, read_ahead: ReadAhead, shared_download: SharedDownload | None
     ) -> AsyncGenerator[tuple[int, bytes], None]:
         """Yield the numbered data blocks of an item's content as they become available."""
-        while (wanted := walk.wanted) is not None:
-            over = fetching is None or fetching.is_done
-            count = 0 if fetching is None else fetching.download.changes.count
+        while (block_ref := walk.wanted) is not None:
+            is_finished = shared_download is None or shared_download.is_done
+            change_count = 0 if shared_download is None else shared_download.download.changes.count
             try:
-                block = await ahead.read_block(wanted.cid)
+                block = await read_ahead.read_block(block_ref.cid)
             except OriginalChanged:
-                if fetching is None:
+                if shared_download is None:
                     raise
                 block = None
             if block is None:
-                if fetching is None or over:
+                if shared_download is None or is_finished:
                     return
-                fetching.download.prioritise_from(wanted.offset)
-                await fetching.wait_for_progress(count)
+                shared_download.download.prioritise_from(block_ref.offset)
+                await shared_download.wait_for_progress(change_count)
                 continue
-            check_length(wanted, len(block))
-            if wanted.level:
+            check_length(block_ref, len(block))
+            if block_ref.level:
                 walk.chunks_below(block)
                 continue
             walk.pass_over()
-            if (following := walk.wanted) is not None and following.level == 0:
-                ahead.prefetch(following.cid)
-            yield wanted.offset // BLOCK_BYTES, block
+            if (next_ref := walk.wanted) is not None and next_ref.level == 0:
+                read_ahead.prefetch(next_ref.cid)
+            yield block_ref.offset // BLOCK_BYTES, block
 
 
-def _unreachable(lost: OriginalChanged | None, reason: str = "", *, spoiled: bool = False) -> DomainError:
-    if spoiled:
+def _unreachable_error(
+    source_error: OriginalChanged | None, reason: str = "", *, is_damaged: bool = False
+) -> DomainError:
+    if is_damaged:
         problem = "this disk has damaged a part of the content, and no connected computer has it"
         return DomainError(
             ErrorCode.UNREACHABLE, problem, "try again when a computer that has it is connected"
         )
-    if lost is not None:
-        problem = f"{lost}, and no connected computer has the original"
-        return DomainError("original-changed", problem, _PUT_BACK)
+    if source_error is not None:
+        problem = f"{source_error}, and no connected computer has the original"
+        return DomainError("original-changed", problem, _RESTORE_FILE_HINT)
     return DomainError(
         ErrorCode.UNREACHABLE,
         reason or "no connected computer has the content",
@@ -261,16 +291,18 @@ def _unreachable(lost: OriginalChanged | None, reason: str = "", *, spoiled: boo
     )
 
 
-async def _with(begin: bytes, chunks: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
+async def _prepend_chunk(
+    first_chunk: bytes, chunks: AsyncGenerator[bytes, None]
+) -> AsyncGenerator[bytes, None]:
     try:
-        yield begin
+        yield first_chunk
         async for chunk in chunks:
             yield chunk
     finally:
         await chunks.aclose()
 
 
-async def _at_most(change: Awaitable[None], seconds: float) -> None:
+async def _wait_up_to(change: Awaitable[None], seconds: float) -> None:
     try:
         async with asyncio.timeout(max(0.0, seconds)):
             await change

@@ -20,8 +20,8 @@ from pkn_protocol.text.ancestry import Ancestry
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.contents.fingerprints import Fingerprints, fingerprint
-from pknd.library.contents.media_texts import opened
+from pknd.library.contents.fingerprints import FingerprintIndex, fingerprint
+from pknd.library.contents.media_texts import open_content
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.backup.envelope import MAGIC
@@ -31,11 +31,11 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source
 from pknd.storage.store.store import Store
 
 _HEAD_BYTES = 4096
-_BUNDLE = b"\xa2\x65roots"
+_CAR_HEADER = b"\xa2\x65roots"
 """The header of a CAR file, after one byte of length."""
 
 
-def allowed_by(record: Record, me: AuthorId) -> str:
+def widest_copy_audience(record: Record, me: AuthorId) -> str:
     """Return the widest audience to which the user `me` may publish a copy of an item.
 
     This is the item's own audience. For another author's item outside `public` and circles, it is `private`.
@@ -44,17 +44,17 @@ def allowed_by(record: Record, me: AuthorId) -> str:
     return audience if record.author == me or audience == PUBLIC or name_in(audience) else PRIVATE
 
 
-async def note_saved(
-    store: Store, begin: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
+async def record_saved_file(
+    store: Store, first_bytes: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
 ) -> None:
     """Remember who may read an item that the user saves as a file."""
     if audience == PUBLIC or not size:
         return
-    # The file is later recognised by its size and its first bytes (`begin`).
-    key = SAVED_CONTENT.of(_digest(begin, size) + item.hex())
+    # The file is later recognised by its size and its first bytes (`first_bytes`).
+    key = SAVED_CONTENT.of(_digest(first_bytes, size) + item.hex())
 
     def write(db: sqlite3.Connection) -> None:
-        text = begin.decode("utf-8", "ignore") if is_text else ""
+        text = first_bytes.decode("utf-8", "ignore") if is_text else ""
         key.put(db, [audience, item.hex(), fingerprint(text).hex()])
 
     try:
@@ -65,65 +65,69 @@ async def note_saved(
         log.event("content.saved_unnoted", LogLevel.WARNING, error=str(error))
 
 
-async def note_taken(store: Store, taken: Sequence[Record]) -> None:
+async def record_saved_versions(store: Store, records: Sequence[Record]) -> None:
     """Remember which versions of an item the user most recently saved as a file."""
-    key = SAVED_VERSIONS.of(taken[0].item_id)
-    value = [one.id.hex() for one in taken]
+    key = SAVED_VERSIONS.of(records[0].item_id)
+    hex_ids = [record.id.hex() for record in records]
     # A full or damaged store must still give its contents out.
     with suppress(DomainError):
-        if taken[0].audience != PRIVATE and await store.read(key.get) != value:
-            await store.write(lambda db: key.put(db, value))
+        if records[0].audience != PRIVATE and await store.read(key.get) != hex_ids:
+            await store.write(lambda db: key.put(db, hex_ids))
 
 
-def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list[Record]:
+def versions_since_saved(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list[Record]:
     """List the versions of an item that other people wrote since the user last saved it as a file.
 
     Versions on which one of the user's own edits is based are left out.
     """
-    if (value := SAVED_VERSIONS.of(item).get(db)) is None:
+    if (hex_ids := SAVED_VERSIONS.of(item).get(db)) is None:
         return []
-    found = [one.record for one in versions(db, item) if one.shown]
-    taken = [Cid(bytes.fromhex(one)) for one in value]
-    own = [one.id for one in found if one.author == me and not body_of(one).joined]
-    known = Ancestry({one.id: one.replaces for one in found}).upto([*taken, *own])
-    return [one for one in found if one.id not in known and not body_of(one).joined]
+    records = [version.record for version in versions(db, item) if version.shown]
+    saved_ids = [Cid(bytes.fromhex(hex_id)) for hex_id in hex_ids]
+    own_ids = [record.id for record in records if record.author == me and not body_of(record).joined]
+    known = Ancestry({record.id: record.replaces for record in records}).upto([*saved_ids, *own_ids])
+    return [record for record in records if record.id not in known and not body_of(record).joined]
 
 
 class SavedFiles:
     """Index that recognises files which the user saved to disk from non-public items."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
-        self._exact: dict[str, list[tuple[str, Cid]]] = {}
+        self._origins_by_digest: dict[str, list[tuple[str, Cid]]] = {}
         texts = []
         for key, value in SAVED_CONTENT.members(db).items():
             audience, item, packed = value
             origin = audience, Cid(bytes.fromhex(item))
-            self._exact.setdefault(key.removesuffix(item), []).append(origin)
+            self._origins_by_digest.setdefault(key.removesuffix(item), []).append(origin)
             texts.append((bytes.fromhex(packed), origin))
-        self._texts = Fingerprints(texts)
+        self._fingerprints = FingerprintIndex(texts)
 
-    def limit(self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None) -> str | None:
+    def audience_limit(
+        self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None
+    ) -> str | None:
         """Return the widest audience for a file that may be a saved copy of a non-public item. Blocking.
 
         Return None if there is no limit.
         """
         # A result of None means that there is no limit.
-        if parsed.text is not None and not self._exact:
+        if parsed.text is not None and not self._origins_by_digest:
             return None
         try:
-            with opened(parsed) as (read, size):
+            with open_content(parsed) as (read, size):
                 head = read(0, _HEAD_BYTES)
         except OSError:
             return PRIVATE
-        origins = self._exact.get(_digest(head, size)) or self._texts.matching(parsed.text)
-        if not origins and not head.startswith(MAGIC) and not head.startswith(_BUNDLE, 1):
+        origins = self._origins_by_digest.get(_digest(head, size)) or self._fingerprints.find_matches(
+            parsed.text
+        )
+        if not origins and not head.startswith(MAGIC) and not head.startswith(_CAR_HEADER, 1):
             return None
-        most = at_most(PUBLIC, [audience for audience, _ in origins])
+        widest = at_most(PUBLIC, [audience for audience, _ in origins])
         if source is None:
-            return most
+            return widest
         is_original = any(item == source.item for _, item in origins)
-        return None if is_original or widens(most, audience_of_source(db, source) or PRIVATE) else most
+        return None if is_original or widens(widest, audience_of_source(db, source) or PRIVATE) else widest
 
 
-def _digest(begin: bytes, size: int) -> str:
-    return blake2b(b"%d " % size + begin[:_HEAD_BYTES], digest_size=16).hexdigest()
+def _digest(first_bytes: bytes, size: int) -> str:
+    return blake2b(b"%d " % size + first_bytes[:_HEAD_BYTES], digest_size=16).hexdigest()

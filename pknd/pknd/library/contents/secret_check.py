@@ -18,20 +18,20 @@ def check_secret(path: str | None, text: str | None, audience: str) -> None:
     """Refuse to share a file or text that contains keys or passwords. Blocking."""
     if audience == PRIVATE:
         return
-    found, name = None, "the text"
+    secret, name = None, "the text"
     if path is not None:
         name = shown(Path(path))
         try:
-            found = secret_file(path, Path(path).name) if Path(path).is_file() else None
+            secret = secret_file(path, Path(path).name) if Path(path).is_file() else None
         except OSError as error:
             raise unreadable(Path(path), error) from error
     elif text is not None:
         data = text.encode("utf-8", "replace")
-        found = secret_content("text.md", data, lambda: data)
-    if found is not None:
+        secret = secret_content("text.md", data, lambda: data)
+    if secret is not None:
         readers = {PUBLIC: "everybody", TRUSTED: "the people you trust"}.get(audience, "other people")
         raise DomainError(
             ErrorCode.CONFIDENTIAL,
-            f"{name} holds {found}, and {readers} could read it",
+            f"{name} holds {secret}, and {readers} could read it",
             NextStep(Step.PUBLISH_ANYWAY),
         )

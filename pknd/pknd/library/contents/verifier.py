@@ -19,11 +19,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import blocks_used, get_block, is_complete
 from pknd.storage.store.contents.originals import OriginalChanged, lost_original
 
-BATCH = 200
-_RESTORE = "restore it from a backup or a peer"
-SPOILED = Notice("a part of its content is missing or damaged", code=NoticeCode.CONTENT_SPOILED)
-_FETCH = "get it again: a peer may have it; or restore it from a backup"
-_PUT_BACK = "put the file back, import it as it is now, or fetch it again: a peer may have the original"
+BATCH_SIZE = 200
+_RESTORE_HINT = "restore it from a backup or a peer"
+DAMAGED_CONTENT = Notice("a part of its content is missing or damaged", code=NoticeCode.CONTENT_SPOILED)
+_FETCH_HINT = "get it again: a peer may have it; or restore it from a backup"
+_RESTORE_FILE_HINT = (
+    "put the file back, import it as it is now, or fetch it again: a peer may have the original"
+)
 
 
 class Verifier:
@@ -32,43 +34,50 @@ class Verifier:
 
     async def run(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
         """Check one item's versions, or the whole store. List the problems without repairing them."""
-        rows = await self._env.store.read(lambda db: _rows(db, request.item))
-        payloads, gone = 0, 0
-        bad: list[BadThing] = []
-        for start in range(0, len(rows), BATCH):
-            part = rows[start : start + BATCH]
-            await readopt_own_files(self._env.store, part)
-            checked, missing, wrong = await asyncio.to_thread(self._check, part)
-            payloads += checked
-            gone += missing
-            bad += wrong
-            yield Progress(start + len(part), len(rows), "records")
-        yield VerifySummary(len(rows), payloads, tuple(bad), gone)
+        rows = await self._env.store.read(lambda db: _rows_to_verify(db, request.item))
+        payload_count, lost_count = 0, 0
+        problems: list[BadThing] = []
+        for start in range(0, len(rows), BATCH_SIZE):
+            batch = rows[start : start + BATCH_SIZE]
+            await readopt_own_files(self._env.store, batch)
+            checked, missing, batch_problems = await asyncio.to_thread(self._check_batch, batch)
+            payload_count += checked
+            lost_count += missing
+            problems += batch_problems
+            yield Progress(start + len(batch), len(rows), "records")
+        yield VerifySummary(len(rows), payload_count, tuple(problems), lost_count)
 
-    def _check(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
+    def _check_batch(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
         """Check a batch of stored records for damage."""
 
-        def work(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
-            payloads, gone = 0, 0
-            bad: list[BadThing] = []
+        def check_rows(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
+            payload_count, gone = 0, 0
+            problems: list[BadThing] = []
             for row in rows:
-                found = db.execute("SELECT id, block, head FROM record WHERE rowid = ?", (row,)).fetchone()
-                if found is None:
+                columns = db.execute("SELECT id, block, head FROM record WHERE rowid = ?", (row,)).fetchone()
+                if columns is None:
                     continue
-                cid, lost = Cid(found[0]), lost_original(db, row)
-                problem, title, checked = self._check_record(db, row, cid, found[1])
-                payloads += checked
-                if problem is None and lost is not None:
-                    if not found[2]:
+                cid, source_error = Cid(columns[0]), lost_original(db, row)
+                problem, title, checked = self._check_record(db, row, cid, columns[1])
+                payload_count += checked
+                if problem is None and source_error is not None:
+                    if not columns[2]:
                         gone += 1
                         continue
-                    problem = str(lost)
+                    problem = str(source_error)
                 if problem is not None:
-                    hint = _FETCH if NoticeCode.CONTENT_SPOILED.matches(problem) else _RESTORE
-                    bad.append(BadThing(cid_text(cid), title, problem, hint if lost is None else _PUT_BACK))
-            return payloads, gone, bad  # `gone` counts old versions whose file is lost.
+                    hint = _FETCH_HINT if NoticeCode.CONTENT_SPOILED.matches(problem) else _RESTORE_HINT
+                    problems.append(
+                        BadThing(
+                            cid_text(cid),
+                            title,
+                            problem,
+                            hint if source_error is None else _RESTORE_FILE_HINT,
+                        )
+                    )
+            return payload_count, gone, problems  # `gone` counts old versions whose file is lost.
 
-        return self._env.store.read_now(work)
+        return self._env.store.read_now(check_rows)
 
     def _check_record(
         self, db: sqlite3.Connection, row: int, cid: Cid, block: bytes
@@ -87,23 +96,23 @@ class Verifier:
             return None, "", 0
         files = self._env.store.files
         if not is_complete(db, row):
-            spoiled = any(get_block(db, files, cid) is None for cid in blocks_used(db, row))
-            return SPOILED if spoiled else None, item.title, 0
+            is_damaged = any(get_block(db, files, cid) is None for cid in blocks_used(db, row))
+            return DAMAGED_CONTENT if is_damaged else None, item.title, 0
         try:
             walk = PayloadWalk(item.payload)
-            while (wanted := walk.wanted) is not None:
-                held = get_block(db, files, wanted.cid)
-                if held is None:
-                    return SPOILED, item.title, 1
-                walk.receive(held)
+            while (block_ref := walk.wanted) is not None:
+                stored_block = get_block(db, files, block_ref.cid)
+                if stored_block is None:
+                    return DAMAGED_CONTENT, item.title, 1
+                walk.receive(stored_block)
         except (OriginalChanged, BadManifest, ValueError) as error:
             return str(error), item.title, 1
         return None, item.title, 1
 
 
-def _rows(db: sqlite3.Connection, ref: str | None) -> list[int]:
+def _rows_to_verify(db: sqlite3.Connection, ref: str | None) -> list[int]:
     if ref is None:
         return [row for (row,) in db.execute("SELECT rowid FROM record ORDER BY rowid")]
-    held = find_item(db, ref)
-    rows = db.execute("SELECT rowid FROM record WHERE item = ? ORDER BY rowid", (held.record.item_id,))
+    version = find_item(db, ref)
+    rows = db.execute("SELECT rowid FROM record WHERE item = ? ORDER BY rowid", (version.record.item_id,))
     return [row for (row,) in rows]

@@ -28,8 +28,8 @@ from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.deleting.kept_history import comment_section
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.remarks.signature_files import file_name, public_name, signature_file
-from pknd.library.versions.item_text import current_text, held_versions
+from pknd.library.remarks.signature_files import build_signature_file, export_file_name, public_name
+from pknd.library.versions.item_text import current_text, load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -41,146 +41,178 @@ from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
-_ACTS = {READ: "read", APPROVED: "approved"}
-_UNSIGNED = "This copy is not signed. For proof, download the file of signatures, and verify it with pkn.\n"
+_SIGN_OFF_VERBS = {READ: "read", APPROVED: "approved"}
+_UNSIGNED_WARNING = (
+    "This copy is not signed. For proof, download the file of signatures, and verify it with pkn.\n"
+)
 
 
 def annexes_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the annexes of a page and of its earlier items, for any audience."""
-    linking = "rowid IN (SELECT record FROM link WHERE target = ?)"
-    query = f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {linking} AND shown"  # noqa: S608
+    links_clause = "rowid IN (SELECT record FROM link WHERE target = ?)"
+    query = f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {links_clause} AND shown"  # noqa: S608
     return list(
         {
-            held.record.item_id: held
+            annex.record.item_id: annex
             for page in (item, *earlier_items(db, item))
-            for held in map(held_of_row, db.execute(query, (page,)).fetchall())
-            if body_of(held.record).annex == page and state_of(db, held.record.item_id).is_attached
+            for annex in map(held_of_row, db.execute(query, (page,)).fetchall())
+            if body_of(annex.record).annex == page and state_of(db, annex.record.item_id).is_attached
         }.values()
     )
 
 
 def shared_remarks(db: sqlite3.Connection, state: ItemState, now: int) -> list[Record]:
     """List the signatures, approvals and comments that a page's team can read."""
-    signatures = [one.record for one in sign_offs_on(db, state.item) if one.mark in _ACTS]
-    comments = [one.record for one in remarks_on(db, state.item, now=now).comments]
-    return [one for one in signatures + comments if state.circle and one.audience == state.circle]
+    signatures = [
+        sign_off.record for sign_off in sign_offs_on(db, state.item) if sign_off.mark in _SIGN_OFF_VERBS
+    ]
+    comments = [comment.record for comment in remarks_on(db, state.item, now=now).comments]
+    return [remark for remark in signatures + comments if state.circle and remark.audience == state.circle]
 
 
 def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[StoredRecord], list[SignOff]]]:
     """Yield each signed text of a page whose versions are held, with its sign-offs."""
     circle = state_of(db, item).circle
-    for base, said in _by_text(
-        one for one in sign_offs_on(db, item) if one.record.audience == circle
+    for base, sign_offs in _group_by_text(
+        sign_off for sign_off in sign_offs_on(db, item) if sign_off.record.audience == circle
     ).items():
-        held = [one for one in held_versions(db, base) if one.record.is_item and one.record.item_id == item]
-        if len(held) == len(base):
-            yield held, said
+        versions = [
+            version
+            for version in load_versions(db, base)
+            if version.record.is_item and version.record.item_id == item
+        ]
+        if len(versions) == len(base):
+            yield versions, sign_offs
 
 
 def annex_drafts(
-    db: sqlite3.Connection, env: Environment, view: PeopleView, old: Cid, new: Cid, audience: str
+    db: sqlite3.Connection, env: Environment, view: PeopleView, old_id: Cid, new_id: Cid, audience: str
 ) -> list[UnsignedVersion]:
-    """Draft the annexes that the page `new` still lacks. It replaces `old`."""
-    state, drafts = state_of(db, old), list[UnsignedVersion]()
+    """Draft the annexes that the page `new_id` still lacks. It replaces `old_id`."""
+    state, drafts = state_of(db, old_id), list[UnsignedVersion]()
     labels = dict[frozenset[Cid], str]()
-    for held, said in signed_texts(db, old):
-        versions = [one.record for one in held]
-        label = "version " + " and ".join(str(number_of(db, one)) for one in versions)
-        labels[frozenset(said[0].base)] = label
-        drafts += _proof(db, env, view, versions, said, f"Signatures on {label} of {state.text_merge.title}")
+    for signed_versions, sign_offs in signed_texts(db, old_id):
+        versions = [version.record for version in signed_versions]
+        label = "version " + " and ".join(str(number_of(db, version)) for version in versions)
+        labels[frozenset(sign_offs[0].base)] = label
+        drafts += _draft_proof_file(
+            db, env, view, versions, sign_offs, f"Signatures on {label} of {state.text_merge.title}"
+        )
     remarks = shared_remarks(db, state, env.now())
     # The private history has the comments already.
     if remarks and (audience != PRIVATE or any(map(parse_sign_off, remarks))):
-        now = current_text(db, env.store.files, old)
-        drafts.append(_listing(view, remarks, labels, state.text_merge.title, now.text if now else ""))
-    written = {
-        body_of(one.record).handle
-        for one in annexes_of(db, new)
-        if audience in (PRIVATE, one.record.audience)
+        page_text = current_text(db, env.store.files, old_id)
+        drafts.append(
+            _draft_listing(view, remarks, labels, state.text_merge.title, page_text.text if page_text else "")
+        )
+    existing_handles = {
+        body_of(annex.record).handle
+        for annex in annexes_of(db, new_id)
+        if audience in (PRIVATE, annex.record.audience)
     }
     return [
-        replace(one, audience=audience, is_attached=True).with_fields(annex=new)
-        for one in drafts
-        if one.fields.handle not in written
+        replace(draft, audience=audience, is_attached=True).with_fields(annex=new_id)
+        for draft in drafts
+        if draft.fields.handle not in existing_handles
     ]
 
 
-def kept_signatures(
-    db: sqlite3.Connection, env: Environment, view: PeopleView, saved: Sequence[Saved]
+def draft_signature_copies(
+    db: sqlite3.Connection, env: Environment, view: PeopleView, backups: Sequence[Saved]
 ) -> list[UnsignedVersion]:
     """Draft the asker's private files of the signatures on texts that a writer has deleted."""
-    held, drafts = {one.record.id: one.record for one in saved if one.record.is_item}, list[UnsignedVersion]()
-    for base, said in _by_text(
-        filter(None, (parse_sign_off(one.record) for one in saved if one.is_current))
+    versions_by_id, drafts = (
+        {backup.record.id: backup.record for backup in backups if backup.record.is_item},
+        list[UnsignedVersion](),
+    )
+    for base, sign_offs in _group_by_text(
+        filter(None, (parse_sign_off(backup.record) for backup in backups if backup.is_current))
     ).items():
-        if all(cid in held for cid in base) and not all(get(db, cid) for cid in base):
-            title = f"{body_of(held[base[0]]).title} (kept)"
-            proof = _proof(db, env, view, [held[cid] for cid in base], said, f"Signatures on {title}")
-            drafts += proof or [_listing(view, [one.record for one in said], {}, title)]
+        if all(cid in versions_by_id for cid in base) and not all(get(db, cid) for cid in base):
+            title = f"{body_of(versions_by_id[base[0]]).title} (kept)"
+            proof = _draft_proof_file(
+                db, env, view, [versions_by_id[cid] for cid in base], sign_offs, f"Signatures on {title}"
+            )
+            drafts += proof or [_draft_listing(view, [sign_off.record for sign_off in sign_offs], {}, title)]
     return drafts
 
 
-def _by_text(sign_offs: Iterable[SignOff]) -> dict[tuple[Cid, ...], list[SignOff]]:
-    found = defaultdict[tuple[Cid, ...], list[SignOff]](list)
-    for one in sign_offs:
-        found[tuple(sorted(one.base))].append(one)
-    return {base: said for base, said in found.items() if any(one.mark in _ACTS for one in said)}
+def _group_by_text(sign_offs: Iterable[SignOff]) -> dict[tuple[Cid, ...], list[SignOff]]:
+    groups = defaultdict[tuple[Cid, ...], list[SignOff]](list)
+    for sign_off in sign_offs:
+        groups[tuple(sorted(sign_off.base))].append(sign_off)
+    return {
+        base: group
+        for base, group in groups.items()
+        if any(sign_off.mark in _SIGN_OFF_VERBS for sign_off in group)
+    }
 
 
-def _proof(
+def _draft_proof_file(
     db: sqlite3.Connection,
     env: Environment,
     view: PeopleView,
     versions: Sequence[Record],
-    said: Sequence[SignOff],
+    sign_offs: Sequence[SignOff],
     title: str,
 ) -> list[UnsignedVersion]:
     try:
-        data = signature_file(db, env, view, versions, said)
+        data = build_signature_file(db, env, view, versions, sign_offs)
     except DomainError:
         # The unsigned list still names the signers, and a move's plan has warned of this.
         return []
-    name = file_name(body_of(versions[0]).title, f"signatures{PROOF_SUFFIX}")
+    name = export_file_name(body_of(versions[0]).title, f"signatures{PROOF_SUFFIX}")
     parsed = ParsedContent(
         ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
     )
     return [
-        UnsignedVersion(parsed, PRIVATE).with_fields(handle=_handle(b"file", (one.record for one in said)))
+        UnsignedVersion(parsed, PRIVATE).with_fields(
+            handle=_annex_handle(b"file", (sign_off.record for sign_off in sign_offs))
+        )
     ]
 
 
-def _listing(
-    view: PeopleView, remarks: Sequence[Record], labels: dict[frozenset[Cid], str], title: str, page: str = ""
+def _draft_listing(
+    view: PeopleView,
+    remarks: Sequence[Record],
+    labels: dict[frozenset[Cid], str],
+    title: str,
+    page_text: str = "",
 ) -> UnsignedVersion:
     """Draft the unsigned text that lists the signers and quotes the comments."""
 
-    def name(record: Record) -> str:
+    def author_name(record: Record) -> str:
         return re.sub(r"[^\w .-]", "", public_name(view, record.audience, record.author)) or "A member"
 
-    def said(comment: Comment) -> str:
+    def quotable_text(comment: Comment) -> str:
         # A passage that the page no longer has may have been erased.
-        is_gone = comment.quote is not None and remove_whitespace(comment.quote.exact) not in shown
+        is_gone = comment.quote is not None and remove_whitespace(comment.quote.exact) not in page_prose
         return text_without_quote(comment, comment.text) if is_gone else comment.text
 
-    shown = remove_whitespace(plain_prose(page))
+    page_prose = remove_whitespace(plain_prose(page_text))
     signers = [
-        f"- {name(one.record)} {_ACTS[one.mark]} {labels.get(frozenset(one.base), 'a deleted version')},"
-        f" {datetime.fromtimestamp(one.record.time / 1000, UTC).date()}\n"
-        for one in sorted(filter(None, map(parse_sign_off, remarks)), key=sign_off_sort_key)
-        if one.mark in _ACTS
+        f"- {author_name(sign_off.record)} {_SIGN_OFF_VERBS[sign_off.mark]} "
+        f"{labels.get(frozenset(sign_off.base), 'a deleted version')},"
+        f" {datetime.fromtimestamp(sign_off.record.time / 1000, UTC).date()}\n"
+        for sign_off in sorted(filter(None, map(parse_sign_off, remarks)), key=sign_off_sort_key)
+        if sign_off.mark in _SIGN_OFF_VERBS
     ]
     comments = [
-        comment_section(one, said(one.body), name(one))
-        for one in remarks
-        if isinstance(one.body, Comment) and not parse_sign_off(one)
+        comment_section(remark, quotable_text(remark.body), author_name(remark))
+        for remark in remarks
+        if isinstance(remark.body, Comment) and not parse_sign_off(remark)
     ]
-    what = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
-    title = clipped(f"{what} of {title}", TITLE_BYTES)
-    text = "".join((f"{_UNSIGNED}\n" if signers else "This copy is not signed.\n", *signers, *comments))
+    heading = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
+    title = clipped(f"{heading} of {title}", TITLE_BYTES)
+    text = "".join(
+        (f"{_UNSIGNED_WARNING}\n" if signers else "This copy is not signed.\n", *signers, *comments)
+    )
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=_handle(b"list", remarks))
+    return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
+        handle=_annex_handle(b"list", remarks)
+    )
 
 
-def _handle(kind: bytes, records: Iterable[Record]) -> bytes:
-    ids = b"".join(sorted(one.id for one in records))
+def _annex_handle(kind: bytes, records: Iterable[Record]) -> bytes:
+    ids = b"".join(sorted(record.id for record in records))
     return blake2b(kind + ids, digest_size=HANDLE_BYTES, person=b"pkn annex").digest()

@@ -16,13 +16,13 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pknd.library.deleting.plans import Act, Erasure
-from pknd.library.editing.placing import trash_draft
+from pknd.library.deleting.plans import DeletionOutcome, Erasure
+from pknd.library.editing.placing import draft_trashing
 from pknd.library.publishing.gate import TransactionStep, UnsignedRecord
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.versions.editors import may_edit
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.states import state_of
@@ -33,84 +33,102 @@ Deletion = Erasure | UnsignedRecord
 """An erasure or a retraction."""
 
 
-class Erasing:
+class ErasureService:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._store = env.store
         self._now = env.now
         self._publisher = publisher
 
-    async def take_back(self, item: Cid, versions: Collection[Cid]) -> None:
+    async def withdraw_late_versions(self, item: Cid, versions: Collection[Cid]) -> None:
         """Delete those of the user's `versions` that are still late, for all members."""
         view = self._publisher.people
-        state, held = await self._store.read(lambda db: (state_of(db, item), held_versions(db, versions)))
-        own = tuple(
-            one.record
-            for one in held
-            if one.record.id in state.late_versions and one.record.author == view.me
+        state, stored_versions = await self._store.read(
+            lambda db: (state_of(db, item), load_versions(db, versions))
+        )
+        own_late_versions = tuple(
+            version.record
+            for version in stored_versions
+            if version.record.id in state.late_versions and version.record.author == view.me
         )
         # A writer's false level must not make colleagues delete their history.
-        if own and may_edit(state, view) and await self._store.read(partial(is_level_proven, state=state)):
-            await self.write(Erasure(state, Act.TAKEN_BACK, own))
+        if (
+            own_late_versions
+            and may_edit(state, view)
+            and await self._store.read(partial(is_level_proven, state=state))
+        ):
+            await self.write(Erasure(state, DeletionOutcome.TAKEN_BACK, own_late_versions))
             await self._store.erase_traces()
 
     async def write(
         self, plan: Erasure, in_transaction: TransactionStep | None = None, files: Iterable[Deletion] = ()
     ) -> Record:
         """Carry out a deletion plan, together with those of its files. Return its last record."""
-        records = await self.records([*files, plan])
+        records = await self.build_records([*files, plan])
         stored = await self._publisher.commit(records, in_transaction=in_transaction)
         return records[-1].record if isinstance(records[-1], SignedDraft) else stored[-1][0]
 
-    async def records(self, acts: Iterable[Deletion]) -> list[SignedDraft | UnsignedRecord]:
+    async def build_records(self, deletions: Iterable[Deletion]) -> list[SignedDraft | UnsignedRecord]:
         """Make the records of some deletions, for one commit."""
         records: list[SignedDraft | UnsignedRecord] = []
-        for act in acts:
-            records += await self._records(act) if isinstance(act, Erasure) else [act]
+        for deletion in deletions:
+            records += await self._erasure_records(deletion) if isinstance(deletion, Erasure) else [deletion]
         return records
 
-    async def _records(self, plan: Erasure) -> list[SignedDraft | UnsignedRecord]:
-        state, made, preconditions = (
+    async def _erasure_records(self, plan: Erasure) -> list[SignedDraft | UnsignedRecord]:
+        state, signed_drafts, preconditions = (
             plan.state,
             list[SignedDraft](),
             (same_heads(plan.state), *plan.preconditions),
         )
-        cleaned = next_level(state, self._now()) if plan.raises_level else None
-        if plan.version is not None:
+        new_level = next_level(state, self._now()) if plan.raises_level else None
+        if plan.draft_survivor is not None:
             # An outdated plan may lack its versions, so check it in the snapshot that reads them.
-            draft = await self._store.read(partial(self._version, state=state, version=plan.version))
-            made = await self._publisher.sign(
-                [replace(draft, preconditions=preconditions).with_fields(cleaned=cleaned, ended=plan.ended)]
+            draft = await self._store.read(
+                partial(self._draft_survivor, state=state, make_draft=plan.draft_survivor)
             )
-        new = made[0].record if made else None
-        drafts = await self._store.read(partial(_drafts, plan=plan, new=new, cleaned=cleaned))
+            signed_drafts = await self._publisher.sign(
+                [replace(draft, preconditions=preconditions).with_fields(cleaned=new_level, ended=plan.ended)]
+            )
+        new_version = signed_drafts[0].record if signed_drafts else None
+        drafts = await self._store.read(
+            partial(_draft_drops, plan=plan, new_version=new_version, new_level=new_level)
+        )
         if drafts:
-            in_transaction = partial(forget_sources, item=state.item) if plan.is_whole else None
-            by_admin = plan.act in (Act.ERASED, Act.CLEANED)
+            in_transaction = partial(forget_sources, item=state.item) if plan.erases_whole_item else None
+            by_admin = plan.outcome in (DeletionOutcome.ERASED, DeletionOutcome.CLEANED)
             drafts[0] = replace(
                 drafts[0], preconditions=preconditions, needs_admin=by_admin, in_transaction=in_transaction
             )
-        return [*made, *drafts]
+        return [*signed_drafts, *drafts]
 
-    def _version(
-        self, db: sqlite3.Connection, state: ItemState, version: Callable[[Store], UnsignedVersion]
+    def _draft_survivor(
+        self, db: sqlite3.Connection, state: ItemState, make_draft: Callable[[Store], UnsignedVersion]
     ) -> UnsignedVersion:
         same_heads(state)(db)
-        return version(self._store)
+        return make_draft(self._store)
 
 
-def _drafts(
-    db: sqlite3.Connection, plan: Erasure, new: Record | None, cleaned: int | None
+def _draft_drops(
+    db: sqlite3.Connection, plan: Erasure, new_version: Record | None, new_level: int | None
 ) -> list[UnsignedRecord]:
-    state, about = plan.state, plan.about if new is None else new.id
-    fields = plan_drops(state, plan.dropped, about, cleaned=cleaned, ended=plan.ended)
+    state, survivor_id = plan.state, plan.survivor_id if new_version is None else new_version.id
+    fields = plan_drops(state, plan.dropped, survivor_id, cleaned=new_level, ended=plan.ended)
     # First, since a drop copies the words that count to the version that stays.
-    drafts = [*plan.cleaned_words] + [
-        UnsignedRecord(DROP, state.audience, state.item, named, extra, older_keys=True, preconditions=())
-        for named, extra in fields
+    drafts = [*plan.redacted_words] + [
+        UnsignedRecord(
+            DROP, state.audience, state.item, dropped_ids, extra, use_older_keys=True, preconditions=()
+        )
+        for dropped_ids, extra in fields
     ]
     # A new version would take the item out of the trash.
-    if plan.trashes or (state.is_trashed and new is not None):
-        gone = {*(one.id for one in plan.dropped), *(() if new is None else new.replaces)}
-        heads = (*(() if new is None else (new.id,)), *(one for one in state.heads if one not in gone))
-        drafts.append(trash_draft(db, state, heads))
+    if plan.moves_to_trash or (state.is_trashed and new_version is not None):
+        superseded_ids = {
+            *(record.id for record in plan.dropped),
+            *(() if new_version is None else new_version.replaces),
+        }
+        heads = (
+            *(() if new_version is None else (new_version.id,)),
+            *(head for head in state.heads if head not in superseded_ids),
+        )
+        drafts.append(draft_trashing(db, state, heads))
     return drafts

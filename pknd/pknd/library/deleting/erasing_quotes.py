@@ -9,61 +9,73 @@ from unicodedata import normalize
 from pkn_protocol.records.model import Comment, Quote, Record
 from pkn_protocol.text.passages import remove_whitespace
 from pknd.formats.capture.syntax.marks import plain_prose
-from pknd.library.deleting.words import Words
+from pknd.library.deleting.words import WordMatcher
 
 _MIN_FRAGMENT_CHARS = 3
 """Shortest fragment of the erased words that counts. A shorter one reveals nothing."""
-_END_CHARS = 20
+_QUOTE_END_CHARS = 20
 """Number of characters at each end of a quote that are compared with the text around the erased words."""
 _MAX_OCCURRENCES = 1000
-_NEAR_CHARS = 500
+_CONTEXT_CHARS = 500
 
 
-def quoting(remarks: Iterable[Record], words: Words, texts: Iterable[str]) -> Iterator[tuple[Record, Quote]]:
+def find_quoting_comments(
+    remarks: Iterable[Record], words: WordMatcher, texts: Iterable[str]
+) -> Iterator[tuple[Record, Quote]]:
     """Yield the comments whose quote or its context reveals the words that an admin is erasing.
 
     `texts` are the item's versions with these words. They show whether a quote starts or ends inside them.
     Such a quote counts too, if it has at least `_MIN_FRAGMENT_CHARS` characters of the words.
     """
-    quotes = [(one, one.body.quote) for one in remarks if isinstance(one.body, Comment) and one.body.quote]
+    quotes = [
+        (remark, remark.body.quote)
+        for remark in remarks
+        if isinstance(remark.body, Comment) and remark.body.quote
+    ]
     if not quotes:
         return
     # A quote has the words as readers see them.
     forms = {
         form
-        for one in (words.typed, plain_prose(words.typed))
-        if len(form := _letters(one)) > _MIN_FRAGMENT_CHARS
+        for spelling in (words.query, plain_prose(words.query))
+        if len(form := _normalise_text(spelling)) > _MIN_FRAGMENT_CHARS
     }
-    places = {place for text in texts for place in _places(plain_prose(text), words, forms)}
+    snippets = {snippet for text in texts for snippet in _snippets_around(plain_prose(text), words, forms)}
     for record, quote in quotes:
-        whole = _letters(shown := quote.before + quote.exact + quote.after)
-        has_words = words.are_in(shown) or (not words.are_whole and any(form in whole for form in forms))
-        ends = (whole[:_END_CHARS], whole[-_END_CHARS:])
-        if has_words or any(end in place for end in ends for place in places):
+        normalised_quote = _normalise_text(full_quote := quote.before + quote.exact + quote.after)
+        has_words = words.matches_any(full_quote) or (
+            not words.whole_words_only and any(form in normalised_quote for form in forms)
+        )
+        ends = (normalised_quote[:_QUOTE_END_CHARS], normalised_quote[-_QUOTE_END_CHARS:])
+        if has_words or any(end in snippet for end in ends for snippet in snippets):
             yield record, quote
 
 
-def _places(text: str, words: Words, forms: Iterable[str]) -> Iterator[str]:
+def _snippets_around(text: str, words: WordMatcher, forms: Iterable[str]) -> Iterator[str]:
     """Yield a snippet of `text` around each occurrence of the erased words. `forms` are their spellings.
 
-    A snippet adds under `_END_CHARS` characters a side, so any match of that length overlaps the words.
+    A snippet adds under `_QUOTE_END_CHARS` characters a side, so any match of that length overlaps the words.
     """
-    reach = _END_CHARS - _MIN_FRAGMENT_CHARS
-    if words.are_whole:
-        for hit in islice((one for one in words.hits(text) if not one.is_spared), _MAX_OCCURRENCES):
-            begin, end = hit.pieces[0][0], hit.pieces[-1][1]
-            before, after = text[max(begin - _NEAR_CHARS, 0) : begin], text[end : end + _NEAR_CHARS]
-            yield _letters(before)[-reach:] + _letters(text[begin:end]) + _letters(after)[:reach]
+    margin = _QUOTE_END_CHARS - _MIN_FRAGMENT_CHARS
+    if words.whole_words_only:
+        for hit in islice((hit for hit in words.find_hits(text) if not hit.is_spared), _MAX_OCCURRENCES):
+            begin, end = hit.source_spans[0][0], hit.source_spans[-1][1]
+            before, after = text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + _CONTEXT_CHARS]
+            yield (
+                _normalise_text(before)[-margin:]
+                + _normalise_text(text[begin:end])
+                + _normalise_text(after)[:margin]
+            )
         return
-    text = _letters(text)
+    text = _normalise_text(text)
     for form in forms:
-        at = -1
+        position = -1
         for _ in range(_MAX_OCCURRENCES):
-            if (at := text.find(form, at + 1)) < 0:
+            if (position := text.find(form, position + 1)) < 0:
                 break
-            yield text[max(at - reach, 0) : at + len(form) + reach]
+            yield text[max(position - margin, 0) : position + len(form) + margin]
 
 
-def _letters(text: str) -> str:
+def _normalise_text(text: str) -> str:
     # The dots stand between the cells of a table.
     return remove_whitespace(normalize("NFC", text)).casefold().replace("·", "")

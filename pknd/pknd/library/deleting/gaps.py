@@ -12,43 +12,50 @@ from pknd.formats.capture.syntax.code import CODE, stretches_of
 from pknd.formats.capture.syntax.extensions import is_in_address
 from pknd.formats.capture.syntax.links import LinkForm, found_links
 
-_NEAR_CHARS = 1000
-_OPENING, _CLOSING = re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)"), re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
+_CONTEXT_CHARS = 1000
+_BEFORE_EMPHASIS, _AFTER_EMPHASIS = (
+    re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)"),
+    re.compile(r"(?:\*{1,3}|~~|==)([^\W_])"),
+)
 
 
-def markdown_gaps(text: str, pieces: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
-    """Yield the replacements for the sorted `pieces` of a text."""
+def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
+    """Yield the replacements for the sorted `spans` of a text."""
     verbatim = [(begin, end, GAP) for begin, end, kind in stretches_of(text) if kind in (*CODE, Kind.HTML)]
     links = [
-        (one.begin, one.end, PARENTHESISED_GAP if one.form is LinkForm.WIKI else URL_ENCODED_GAP)
-        for one in found_links(text)
+        (link.begin, link.end, PARENTHESISED_GAP if link.form is LinkForm.WIKI else URL_ENCODED_GAP)
+        for link in found_links(text)
     ]
-    fields = [(*found.span(), PARENTHESISED_GAP)] if (found := FRONT_MATTER.match(text)) else []
-    starts, done = {begin for begin, _ in pieces}, 0
-    for begin, end in pieces:
-        gap = _gap_at(fields, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
+    front_matter = [(*found.span(), PARENTHESISED_GAP)] if (found := FRONT_MATTER.match(text)) else []
+    starts, position = {begin for begin, _ in spans}, 0
+    for begin, end in spans:
+        gap = _gap_at(front_matter, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
         if gap or is_in_address(text, begin):
-            yield begin, (done := end), gap or URL_ENCODED_GAP
+            yield begin, (position := end), gap or URL_ENCODED_GAP
             continue
         # Between a letter and a bracket, a star is no emphasis. Beside an entity it is.
-        if letter := _OPENING.search(text, max(begin - 4, done), begin):
+        if letter := _BEFORE_EMPHASIS.search(text, max(begin - 4, position), begin):
             yield *letter.span(), f"&#{ord(letter[0])};"
-        yield begin, (done := end), _in_prose(text[max(begin - _NEAR_CHARS, 0) : begin], text[end : end + 1])
-        if (letter := _CLOSING.match(text, end)) and starts.isdisjoint(range(*letter.span())):
-            yield letter.start(1), (done := letter.end()), f"&#{ord(letter[1])};"
+        yield (
+            begin,
+            (position := end),
+            _gap_for_prose(text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + 1]),
+        )
+        if (letter := _AFTER_EMPHASIS.match(text, end)) and starts.isdisjoint(range(*letter.span())):
+            yield letter.start(1), (position := letter.end()), f"&#{ord(letter[1])};"
 
 
-def _gap_at(stretches: Sequence[tuple[int, int, str]], at: int) -> str | None:
-    number = bisect_right(stretches, at, key=lambda stretch: stretch[0])
-    return stretches[number - 1][2] if number and at < stretches[number - 1][1] else None
+def _gap_at(regions: Sequence[tuple[int, int, str]], offset: int) -> str | None:
+    number = bisect_right(regions, offset, key=lambda region: region[0])
+    return regions[number - 1][2] if number and offset < regions[number - 1][1] else None
 
 
-def _in_prose(before: str, following: str) -> str:
+def _gap_for_prose(before: str, next_char: str) -> str:
     opening = before.rfind("[")
     if opening > before.rfind("]"):
         return PARENTHESISED_GAP if before.startswith("[^", opening) else ESCAPED_GAP
     is_first = not any(map(str.isalpha, before.rpartition("\n")[2]))
-    is_link = before.endswith("]") or following in ("(", "[") or (following == ":" and is_first)
+    is_link = before.endswith("]") or next_char in ("(", "[") or (next_char == ":" and is_first)
     # A backslash, as in a path, would escape the bracket and vanish.
     is_escaping = (len(before) - len(before.rstrip("\\"))) % 2
     return "\\" * is_escaping + (ESCAPED_GAP if is_link else GAP)

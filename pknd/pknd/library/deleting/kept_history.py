@@ -15,7 +15,7 @@ from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -26,67 +26,76 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import version_numbers
 
 
-def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[StoredRecord], list[StoredRecord]]:
+def old_versions_and_comments(
+    db: sqlite3.Connection, item: Cid, now: int
+) -> tuple[list[StoredRecord], list[StoredRecord]]:
     """List the old versions of an item, and the comments on it."""
     heads = state_of(db, item).heads
-    old = [
-        one
-        for one in versions(db, item)
-        if one.shown and one.record.id not in heads and not is_move_notice(one.record)
+    old_versions = [
+        version
+        for version in versions(db, item)
+        if version.shown and version.record.id not in heads and not is_move_notice(version.record)
     ]
-    return old, list(remarks_on(db, item, now=now).comments)
+    return old_versions, list(remarks_on(db, item, now=now).comments)
 
 
 def history_drafts(
-    db: sqlite3.Connection, files: BlockFiles, item: Cid, new: Record, people: PeopleView, now: int
+    db: sqlite3.Connection, files: BlockFiles, item: Cid, new_record: Record, people: PeopleView, now: int
 ) -> list[UnsignedVersion]:
-    """Draft private notes that save the versions and comments of an item that `new` replaces."""
-    old, comments = past_of(db, item, now)
-    if not (old or comments):
+    """Draft private notes that save the versions and comments of an item that `new_record` replaces."""
+    old_versions, comments = old_versions_and_comments(db, item, now)
+    if not (old_versions or comments):
         return []
     sections = [
-        comment_section(one.record, one.record.body.text, people.name(one.record.author)[0])
-        for one in comments
-        if isinstance(one.record.body, Comment)
+        comment_section(comment.record, comment.record.body.text, people.name(comment.record.author)[0])
+        for comment in comments
+        if isinstance(comment.record.body, Comment)
     ]
-    found = versions(db, item)
-    numbers = version_numbers(found, item, state_of(db, item).late_versions)
-    for one in found:
-        if one.shown and not is_move_notice(one.record):
-            parsed = stored_text(db, files, one.record)
+    all_versions = versions(db, item)
+    numbers = version_numbers(all_versions, item, state_of(db, item).late_versions)
+    for version in all_versions:
+        if version.shown and not is_move_notice(version.record):
+            parsed = parse_stored_text(db, files, version.record)
             text = "(no text on this machine)" if parsed is None else parsed.text or ""
             sections.append(
-                _section(
-                    f"Version {numbers[one.record.id]}", one.record, text, people.name(one.record.author)[0]
+                _format_section(
+                    f"Version {numbers[version.record.id]}",
+                    version.record,
+                    text,
+                    people.name(version.record.author)[0],
                 )
             )
-    start = f"From the time before [it](pkn:{cid_text(new.item_id)}) got other readers.\n"
-    texts = [start]
+    intro = f"From the time before [it](pkn:{cid_text(new_record.item_id)}) got other readers.\n"
+    texts = [intro]
     for section in sections:
-        if texts[-1] != start and len(texts[-1]) + len(section) > ANALYSED_TEXT_BYTES:
-            texts.append(start)
+        if texts[-1] != intro and len(texts[-1]) + len(section) > ANALYSED_TEXT_BYTES:
+            texts.append(intro)
         texts[-1] += section
-    title = f"History of {body_of(new).title}"
+    title = f"History of {body_of(new_record).title}"
     # An interrupted change may have written some.
-    saved = {
-        kept.text
-        for one in titled(db, title)
-        if one.record.audience == PRIVATE and (kept := stored_text(db, files, one.record))
+    saved_texts = {
+        note_content.text
+        for note in titled(db, title)
+        if note.record.audience == PRIVATE and (note_content := parse_stored_text(db, files, note.record))
     }
     parsed_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
-    return [UnsignedVersion(one, PRIVATE) for one in parsed_texts if one.text not in saved]
+    return [
+        UnsignedVersion(parsed_text, PRIVATE)
+        for parsed_text in parsed_texts
+        if parsed_text.text not in saved_texts
+    ]
 
 
 def comment_section(comment: Record, text: str, name: str) -> str:
     # The text of a suggestion describes only its first changes.
     diff = f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
-    return _section("Comment", comment, text + diff, name)
+    return _format_section("Comment", comment, text + diff, name)
 
 
-def _section(what: str, record: Record, text: str, name: str) -> str:
+def _format_section(heading: str, record: Record, text: str, name: str) -> str:
     """Format one old version or comment as a section of a Markdown note."""
     day = datetime.fromtimestamp(record.time / 1000, UTC).date()
     name = re.sub(r"[^\w .-]", "", name)
     # Quoted as code, so that its links and tags do not count as the user's.
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
-    return f"\n## {what} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"
+    return f"\n## {heading} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"

@@ -24,38 +24,44 @@ from pknd.storage.store.records.lookup import COLUMNS, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, name_of
 from pknd.storage.store.records.sign_offs import sign_offs_on
 
-SIGNED_STAYS = "versions that others have signed, approved or asked to read stay; an admin can erase them"
-_MARKS = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "requests"}
+SIGNED_VERSIONS_WARNING = (
+    "versions that others have signed, approved or asked to read stay; an admin can erase them"
+)
+_LOSS_KIND_BY_MARK = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "requests"}
 
 
-def losses_of(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
+def count_losses(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
     """Count what is lost with some versions and remarks."""
-    things, ids = set[tuple[str, Cid]](), {record.id for record in records}
+    losses, ids = set[tuple[str, Cid]](), {record.id for record in records}
     for record in filterfalse(is_recognised_part, records):
         if status_of(record) is not None:
             continue
         if record.is_item:
-            things.add(("versions", record.id))
-        elif (said := parse_sign_off(record)) is None:
-            things.add(("comments" if record.kind == "comment" else "remarks", name_of(record)))
-        elif said.mark in _MARKS:
-            things.add((_MARKS[said.mark], said.request))
-    for item in {one.item_id for one in records if one.is_item and name_in(one.audience or "")}:
-        for said in sign_offs_on(db, item):
-            if said.mark != PLEASE_READ and said.record.id not in ids and not ids.isdisjoint(said.base):
-                things.add(("unproven", said.record.id))
-    return Losses(**Counter(kind for kind, _ in things))
+            losses.add(("versions", record.id))
+        elif (sign_off := parse_sign_off(record)) is None:
+            losses.add(("comments" if record.kind == "comment" else "remarks", name_of(record)))
+        elif sign_off.mark in _LOSS_KIND_BY_MARK:
+            losses.add((_LOSS_KIND_BY_MARK[sign_off.mark], sign_off.request))
+    for item in {record.item_id for record in records if record.is_item and name_in(record.audience or "")}:
+        for sign_off in sign_offs_on(db, item):
+            if (
+                sign_off.mark != PLEASE_READ
+                and sign_off.record.id not in ids
+                and not ids.isdisjoint(sign_off.base)
+            ):
+                losses.add(("unproven", sign_off.record.id))
+    return Losses(**Counter(kind for kind, _ in losses))
 
 
-def described(db: sqlite3.Connection, records: Collection[Record], view: PeopleView) -> str:
+def describe_losses(db: sqlite3.Connection, records: Collection[Record], view: PeopleView) -> str:
     """Describe losses for the user, as in "2 versions and 1 comment by Anna"."""
-    losses = losses_of(db, records)
+    losses = count_losses(db, records)
     proof = f", and the proof of {count(losses.unproven, 'signature')}" if losses.unproven else ""
-    return f"{losses.words() or 'a remark'} by {writers(records, view)}{proof}"
+    return f"{losses.words() or 'a remark'} by {format_authors(records, view)}{proof}"
 
 
-def writers(records: Iterable[Record], view: PeopleView) -> str:
-    people = {person for one in records for person in authors_of(one)}
+def format_authors(records: Iterable[Record], view: PeopleView) -> str:
+    people = {person for record in records for person in authors_of(record)}
     return ", ".join(filter(None, ("you" if view.me in people else "", view.listed(people - {view.me}))))
 
 
@@ -69,17 +75,24 @@ def protected_versions(db: sqlite3.Connection, state: ItemState, view: PeopleVie
     """Find the versions that another person's sign-off keeps the user from deleting or moving."""
     if state.circle not in view.circles or is_admin(state, view):
         return set()
-    others = (one for one in sign_offs_on(db, state.item) if one.record.author != view.me)
-    return {version for one in others if one.record.audience == state.circle for version in one.base}
+    foreign_sign_offs = (
+        sign_off for sign_off in sign_offs_on(db, state.item) if sign_off.record.author != view.me
+    )
+    return {
+        version
+        for sign_off in foreign_sign_offs
+        if sign_off.record.audience == state.circle
+        for version in sign_off.base
+    }
 
 
-def unsigned(
+def deletable_versions(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, versions: Collection[Record]
 ) -> tuple[tuple[Record, ...], tuple[str, ...]]:
     """Select those of the user's versions that they may delete. Also return warnings about signatures."""
     protected = protected_versions(db, state, view)
-    free = tuple(one for one in versions if one.id not in protected)
-    warnings = [SIGNED_STAYS] if len(free) < len(versions) else []
-    if unproven := losses_of(db, free).unproven:
+    deletable = tuple(version for version in versions if version.id not in protected)
+    warnings = [SIGNED_VERSIONS_WARNING] if len(deletable) < len(versions) else []
+    if unproven := count_losses(db, deletable).unproven:
         warnings.append(f"{count(unproven, 'signature')} on these versions can no longer be proven")
-    return free, tuple(warnings)
+    return deletable, tuple(warnings)

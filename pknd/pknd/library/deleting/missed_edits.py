@@ -24,13 +24,13 @@ from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
 from pknd.formats.capture.syntax.links import found_links, links_of
 from pknd.library.deleting.annexes import annexes_of
-from pknd.library.deleting.plans import is_joint
+from pknd.library.deleting.plans import has_other_authors
 from pknd.library.links.tables import targets_in
-from pknd.library.links.targets import named_item
-from pknd.library.publishing.attachments import Attachment, is_only_attached, orphaned_attachments
+from pknd.library.links.targets import item_id_in_link
+from pknd.library.publishing.attachments import AttachmentPlan, is_only_attached, orphaned_attachments
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.uploads import file_name, with_ids
-from pknd.library.versions.item_text import held_versions
+from pknd.library.publishing.uploads import file_name, replace_names_with_ids
+from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -57,115 +57,124 @@ from pknd.storage.store.records.versions import level_of, records_of
 class MissedEdits:
     """Finder of the user's missed edits of one item. Use an instance within one transaction."""
 
-    def __init__(self, db: sqlite3.Connection, env: Environment, item: Cid, saved: Sequence[Saved]) -> None:
-        self._db, self._env, self._saved = db, env, saved
+    def __init__(self, db: sqlite3.Connection, env: Environment, item: Cid, backups: Sequence[Saved]) -> None:
+        self._db, self._env, self._backups = db, env, backups
         self.state = state_of(db, item)
         self._drops = drops_of(db, item)
-        self._held = [held.record for held in records_of(db, item) if held.record.is_item]
-        copies = [copy.record for copy in saved]
+        self._stored_versions = [stored.record for stored in records_of(db, item) if stored.record.is_item]
+        copies = [copy.record for copy in backups]
         self._history = VersionHistory(
-            [*(record for record in copies if record.is_item), *self._held], self._drops
+            [*(record for record in copies if record.is_item), *self._stored_versions], self._drops
         )
-        causes = {copy.cause for copy in saved}
+        causes = {copy.cause for copy in backups}
         self.has_moved = any(
             record.id in causes and record.extra.get("ended") == ENDED_MOVED for record in copies
         )
         self._successor = new_item_of(db, item) if self.has_moved else None
-        self._lost = {copy.record.id: copy.record for copy in saved if copy.cause is not None}
+        self._deleted_records = {copy.record.id: copy.record for copy in backups if copy.cause is not None}
         if self.state.ended:
-            named = (cid for drop in self._drops if drop.ended for cid in drop.record.replaces)
-            self._seen = self._history.upto([*self.state.heads, *named])
+            dropped_ids = (cid for drop in self._drops if drop.ended for cid in drop.record.replaces)
+            self._seen_ids = self._history.upto([*self.state.heads, *dropped_ids])
         elif self.has_moved:
             # A retraction: its author knew of no other writer.
             retractors = {record.author for record in copies if record.id in causes}
             versions = self._history.versions.values()
-            self._seen = {one.id for one in versions if one.author in retractors} - self._lost.keys()
+            self._seen_ids = {
+                version.id for version in versions if version.author in retractors
+            } - self._deleted_records.keys()
         else:
-            self._seen = self._history.upto(self.state.heads)
+            self._seen_ids = self._history.upto(self.state.heads)
 
     @property
     def is_undecided(self) -> bool:
         """Whether a version of the user may turn out late, once the version that stays has arrived."""
         if self.state.max_level <= self.state.level:
             return False
-        followed = self._history.upto(
+        survivor_history = self._history.upto(
             drop.about for drop in self._drops if drop.about and drop.cleaned == self.state.max_level
         )
         return any(
-            version.by == self._env.keys.device and version.id not in followed for version in self._held
+            version.by == self._env.keys.device and version.id not in survivor_history
+            for version in self._stored_versions
         )
 
     def plan_drafts(self) -> list[PrivateDraft]:
         db, keys, history = self._db, self._env.keys, self._history
         if self._successor is not None:
-            missed = new = (self._lost.keys() & history.versions.keys()) - self._seen
+            missed = undrafted = (self._deleted_records.keys() & history.versions.keys()) - self._seen_ids
         else:
-            missed, new = (
+            missed, undrafted = (
                 set(self.state.late_versions),
-                {held.record.id for held in late_versions(db, undrafted=True)},
+                {version.record.id for version in late_versions(db, undrafted=True)},
             )
-        edits = find_missed_edits(history, missed, self._seen, keys.author, keys.device)
-        return [draft for edit in edits if edit.head in new and (draft := self.draft_of(edit))]
+        edits = find_missed_edits(history, missed, self._seen_ids, keys.author, keys.device)
+        return [draft for edit in edits if edit.head in undrafted and (draft := self.draft_of(edit))]
 
     def draft_of(self, edit: MissedEdit) -> PrivateDraft | None:
         """Make the draft of an edit, unless that is no text."""
-        db, start = self._db, self._content(edit.bases)
-        if (present := self._content([edit.head])) is None:
+        db, base_content = self._db, self._merged_content(edit.bases)
+        if (edited_content := self._merged_content([edit.head])) is None:
             return None
         # The version's table of links goes with it, so the text must name its new attachments by id.
-        known = set(links_of(start.text if start else ""))
-        targets, files = targets_in(db, self._history.versions[edit.head], present.text), {}
-        for link in found_links(present.text):
-            file = None if link.target in known or named_item(link.target) else targets.get(link.target)
+        known = set(links_of(base_content.text if base_content else ""))
+        targets, files = targets_in(db, self._history.versions[edit.head], edited_content.text), {}
+        for link in found_links(edited_content.text):
+            file = None if link.target in known or item_id_in_link(link.target) else targets.get(link.target)
             if file and state_of(db, file).is_attached:
                 _, mark, fragment = file_name(link).partition("#")
                 files[file_name(link)] = cid_text(file) + mark + quote(fragment, safe="%&,:=")
         level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
-        base = Base(self.state.item, edit.bases, level, start)
-        present = replace(present, text=with_ids(present.text, files))
-        return PrivateDraft(cid_text(edit.head), base, present, self._env.now(), Cause.LATE, edit.versions)
+        base = Base(self.state.item, edit.bases, level, base_content)
+        edited_content = replace(edited_content, text=replace_names_with_ids(edited_content.text, files))
+        return PrivateDraft(
+            cid_text(edit.head), base, edited_content, self._env.now(), Cause.LATE, edit.versions
+        )
 
-    def find_safe(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
+    def find_safe_records(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
         """Select the user's deleted records that need no private copy."""
         me = self._env.keys.author
         safe = {cid for draft in drafts for cid in draft.late}
         if any(drop.ended and drop.record.author == me for drop in self._drops):
-            return safe | self._seen
+            return safe | self._seen_ids
         if self._successor is None:
             return safe
         # The page's new copy has their text. It lacks hidden comments, and comments without an annex.
-        has_annex = any(held.record.author != me for held in annexes_of(self._db, self._successor))
-        seen = (record for cid, record in self._lost.items() if cid in self._seen)
-        return safe | {one.id for one in seen if (one.is_item or has_annex) and not self._hidden(one.id)}
+        has_annex = any(annex.record.author != me for annex in annexes_of(self._db, self._successor))
+        seen = (record for cid, record in self._deleted_records.items() if cid in self._seen_ids)
+        return safe | {
+            record.id
+            for record in seen
+            if (record.is_item or has_annex) and not self._hidden_records(record.id)
+        }
 
-    def find_stranded(self, people: PeopleView) -> list[Attachment]:
+    def find_stranded_files(self, people: PeopleView) -> list[AttachmentPlan]:
         """List the files that only missed edits show, if the user has lost their page."""
         # The files of a draft of the successor are made private with that draft.
         if self._successor is not None or not (self.state.ended or self.has_moved):
             return []
         db, versions = self._db, self._history.versions
-        lost = (record for cid, record in self._lost.items() if cid not in self._seen)
+        lost = (record for cid, record in self._deleted_records.items() if cid not in self._seen_ids)
         missed = [record for record in lost if record.is_item and record.by == self._env.keys.device]
-        bases = {cid for version in missed for cid in version.replaces} & self._seen & versions.keys()
+        bases = {cid for version in missed for cid in version.replaces} & self._seen_ids & versions.keys()
         known = {cid for base in bases for cid in linked_ids(db, versions[base])}
         stranded = []
         for file in orphaned_attachments(db, missed):
             if file.item in known or file.ended or not is_only_attached(db, file):
                 continue
-            if file.owner == people.me and len(file.heads) == 1 and not is_joint(db, people, file):
-                [held] = held_versions(db, file.heads)
+            if file.owner == people.me and len(file.heads) == 1 and not has_other_authors(db, people, file):
+                [head] = load_versions(db, file.heads)
                 stranded.append(
-                    Attachment(held, body_of(held.record), PRIVATE, preconditions=(same_heads(file),))
+                    AttachmentPlan(head, body_of(head.record), PRIVATE, preconditions=(same_heads(file),))
                 )
         return stranded
 
-    def _content(self, versions: Sequence[Cid]) -> DraftContent | None:
+    def _merged_content(self, versions: Sequence[Cid]) -> DraftContent | None:
         """Merge some versions. A single one gets the user's hidden comments back."""
         if not versions or any(self._text(cid) is None for cid in versions):
             return None
         if len(versions) == 1:
             body, text = body_of(self._history.versions[versions[0]]), self._text(versions[0]) or ""
-            data = inserted(text.encode(), read_insertions(self._hidden(versions[0])))
+            data = inserted(text.encode(), read_insertions(self._hidden_records(versions[0])))
             return DraftContent(body.title, body.tags, data.decode("utf-8", "replace"))
         wording = self._history.merge_heads(
             versions, versions[0], lambda version: self._text(version.id) is not None
@@ -187,13 +196,13 @@ class MissedEdits:
             most=SHOWN_TEXT_BYTES,
         )
 
-    def _hidden(self, about: Cid) -> list[Record]:
+    def _hidden_records(self, about: Cid) -> list[Record]:
         copies = [
             copy.record
-            for copy in self._saved
+            for copy in self._backups
             if copy.record.kind == HIDDEN and about_of(copy.record) == about
         ]
-        return copies or [held.record for held in hidden_records(self._db, self.state.item, about)]
+        return copies or [stored.record for stored in hidden_records(self._db, self.state.item, about)]
 
 
 def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) -> None:

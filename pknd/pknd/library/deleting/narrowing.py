@@ -9,16 +9,16 @@ from functools import partial
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.library.editing.copies import new_item_draft, stored, with_ids
-from pknd.library.editing.placing import trash_draft
-from pknd.library.links.tables import next_targets
+from pknd.library.editing.copies import draft_copy, load_content, replace_item_ids
+from pknd.library.editing.placing import draft_trashing
+from pknd.library.links.tables import choose_link_targets
 from pknd.library.links.targets import hrefs_of
-from pknd.library.publishing.attachments import Attachment
+from pknd.library.publishing.attachments import AttachmentPlan
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
-from pknd.library.publishing.revisions import draft_next
-from pknd.library.versions.successors import replaced_by
+from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.versions.successors import order_replaced_ids
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.states import state_of
@@ -26,62 +26,71 @@ from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.store import Store
 
 
-class Narrowing:
+class AttachmentNarrower:
     """Copies of attachments for fewer readers, and the versions of the notes that embed them instead."""
 
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store, self._publisher = store, publisher
         self._copies: list[SignedDraft] = []
-        self._notes: dict[Cid, Sequence[SignedDraft | UnsignedRecord]] = {}
-        self.new: dict[Cid, Cid] = {}
+        self._records_by_note: dict[Cid, Sequence[SignedDraft | UnsignedRecord]] = {}
+        self.new_ids: dict[Cid, Cid] = {}
 
     @property
     def records(self) -> list[SignedDraft | UnsignedRecord]:
-        return [*self._copies, *(record for records in self._notes.values() for record in records)]
+        return [*self._copies, *(record for records in self._records_by_note.values() for record in records)]
 
-    def add(self, attachment: Attachment, audience: str) -> None:
+    def add(self, attachment: AttachmentPlan, audience: str) -> None:
         """Sign one more copy. Blocking. Raises DomainError if a content is missing, or the disk is full."""
-        draft = new_item_draft(self._store, attachment.held, audience, self._publisher.people)
-        copy = self._publisher.make_file(
+        draft = draft_copy(self._store, attachment.stored, audience, self._publisher.people)
+        copy = self._publisher.sign_file(
             replace(draft, is_attached=True).with_fields(links=attachment.item.links)
         )
-        new = self.new | {attachment.held.record.item_id: copy.record.id}
-        self._notes |= {
-            note.record.item_id: self._note(note.record.item_id, new) for note in attachment.notes
+        new_ids = self.new_ids | {attachment.stored.record.item_id: copy.record.id}
+        self._records_by_note |= {
+            note.record.item_id: self._relink_note(note.record.item_id, new_ids) for note in attachment.notes
         }
         self._copies.append(copy)
-        self.new = new
+        self.new_ids = new_ids
 
-    def _note(self, item: Cid, new: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:
+    def _relink_note(self, item: Cid, new_ids: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:
         state = self._store.read_now(partial(state_of, item=item))
-        made = self._publisher.make_all(_relinked(self._store, state, new, self._publisher.people))
-        if not (made and state.is_trashed):
-            return made
+        signed_drafts = self._publisher.sign_all(
+            _draft_relinked_versions(self._store, state, new_ids, self._publisher.people)
+        )
+        if not (signed_drafts and state.is_trashed):
+            return signed_drafts
         # A new version would take it out of the trash.
-        gone = {cid for one in made for cid in one.record.replaces}
-        heads = (*(one.record.id for one in made), *(cid for cid in state.heads if cid not in gone))
-        return [*made, self._store.read_now(partial(trash_draft, state=state, heads=heads))]
+        replaced_ids = {cid for signed_draft in signed_drafts for cid in signed_draft.record.replaces}
+        heads = (
+            *(signed_draft.record.id for signed_draft in signed_drafts),
+            *(cid for cid in state.heads if cid not in replaced_ids),
+        )
+        return [*signed_drafts, self._store.read_now(partial(draft_trashing, state=state, heads=heads))]
 
 
-def _relinked(
-    store: Store, note: ItemState, new: Mapping[Cid, Cid], people: PeopleView
+def _draft_relinked_versions(
+    store: Store, note: ItemState, new_ids: Mapping[Cid, Cid], people: PeopleView
 ) -> list[UnsignedVersion]:
-    """Draft the versions of a note that link to the `new` copies of its attachments."""
+    """Draft the versions of a note that link to the `new_ids` copies of its attachments."""
     cid = note.item
-    found, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
+    all_versions, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
     drafts = []
-    for held in found:
-        record, item = held.record, held.record.body
+    for version in all_versions:
+        record, item = version.record, version.record.body
         if not (record.id in note.heads and record.author == people.me and isinstance(item, Item)):
             continue
-        parsed = with_ids(stored(store, held, people), new)
-        targets = store.read_now(partial(next_targets, hrefs=hrefs_of(parsed), path=None, before=[record.id]))
+        parsed = replace_item_ids(load_content(store, version, people), new_ids)
+        targets = store.read_now(
+            partial(choose_link_targets, hrefs=hrefs_of(parsed), path=None, base_ids=[record.id])
+        )
         drafts.append(
             replace(
-                draft_next(note, record, parsed, replaced_by(found, [record.id]), has_new_text=False),
-                source=next((one.file for one in sources if one.record == record.id), None),
-                targets={href: new.get(Cid(one), one) for href, one in targets.items()},
+                draft_next_version(
+                    note, record, parsed, order_replaced_ids(all_versions, [record.id]), has_new_text=False
+                ),
+                source=next((source.file for source in sources if source.record == record.id), None),
+                targets={href: new_ids.get(Cid(target), target) for href, target in targets.items()},
                 preconditions=(same_heads(note),),
-            ).with_fields(links=tuple(new.get(one, one) for one in item.links))
+            ).with_fields(links=tuple(new_ids.get(link, link) for link in item.links))
         )
     return drafts

@@ -34,15 +34,15 @@ from pknd.formats.capture.files.reading import shown
 from pknd.library.contents.fingerprints import fingerprint
 from pknd.library.deleting.annexes import annex_drafts
 from pknd.library.deleting.kept_history import history_drafts
-from pknd.library.deleting.losses import all_remarks, losses_of, protected_versions
-from pknd.library.deleting.narrowing import Narrowing
-from pknd.library.deleting.plans import is_joint
-from pknd.library.editing.copies import restored_draft
-from pknd.library.publishing.attachments import Attachment, attachments_of
+from pknd.library.deleting.losses import all_remarks, count_losses, protected_versions
+from pknd.library.deleting.narrowing import AttachmentNarrower
+from pknd.library.deleting.plans import has_other_authors
+from pknd.library.editing.copies import draft_restoration
+from pknd.library.publishing.attachments import AttachmentPlan, plan_attachments
 from pknd.library.publishing.gate import TransactionStep, UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
-from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
 from pknd.social.circles.read_only import only_reads
@@ -68,12 +68,12 @@ from pknd.storage.store.sources.source_files import (
     sources_of,
 )
 
-_AT_ONCE = 32
+_BATCH_SIZE = 32
 """Number of items that one transaction retracts, with their attachments."""
 
 
 @value_class
-class Retractable:
+class RetractionTarget:
     """Something that the user is about to delete, such as an item or a comment."""
 
     item: Cid
@@ -84,223 +84,287 @@ class Retractable:
     preconditions: tuple[Precondition, ...] = ()
 
 
-class Retracting:
+class Retractor:
     def __init__(self, env: Environment, people: CurrentView, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
         self._people = people
 
-    async def several(
-        self, planned: list[Retractable], request: RetractRequest, *, is_typed: bool
+    async def retract_many(
+        self, targets: list[RetractionTarget], request: RetractRequest, *, is_single: bool
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
         """Retract the user's items and remarks. Yield progress, then a summary.
 
-        Retracting all items of the last import also undoes that import's audience changes. `is_typed` turns
+        Retracting all items of the last import also undoes that import's audience changes. `is_single` turns
         this off, for a user who asked to delete just one item.
         """
-        undone = set() if is_typed else await self._env.store.read(partial(_undone, request=request))
-        earlier = (
-            [] if request.moved else await self._earlier([one for one in planned if one.item not in undone])
+        to_restore = (
+            set()
+            if is_single
+            else await self._env.store.read(partial(_find_audience_changes_to_undo, request=request))
         )
-        asked, planned = planned, planned + earlier
-        attachments = await self._attachments(planned)
-        former = await self._former_readers(planned)
-        readers = len(self._people.view.trusted)
+        originals = (
+            []
+            if request.moved
+            else await self._find_moved_originals(
+                [target for target in targets if target.item not in to_restore]
+            )
+        )
+        requested, targets = targets, targets + originals
+        attachments = await self._plan_attachments(targets)
+        former_members = await self._list_former_readers(targets)
+        trusted_count = len(self._people.view.trusted)
         if request.dry_run:
-            told = (self._told(one) for one in planned)
+            results = (self._describe_target(target) for target in targets)
             yield RetractSummary(
-                tuple(told),
-                readers,
+                tuple(results),
+                trusted_count,
                 dry_run=True,
-                attachments=tuple(map(self._outcome, attachments)),
-                former_readers=former,
+                attachments=tuple(map(self._describe_attachment, attachments)),
+                former_readers=former_members,
             )
             return
-        done: list[RetractedItem] = []
-        yield Progress(0, len(planned))
-        for one in planned:
+        retracted: list[RetractedItem] = []
+        yield Progress(0, len(targets))
+        for target in targets:
             if request.moved:
-                await self._keep_history(one.item)
-            elif one.item in undone:
-                await self._undo_audience_change(one.item)
-        attachments = await self._attachments(planned) if undone else attachments
-        followed, later = list[AttachmentOutcome](), {one.item for one in planned}
+                await self._keep_history(target.item)
+            elif target.item in to_restore:
+                await self._undo_audience_change(target.item)
+        attachments = await self._plan_attachments(targets) if to_restore else attachments
+        attachment_outcomes, remaining_items = list[AttachmentOutcome](), {target.item for target in targets}
         # Older copies go first, since a second call would not find them. The reply lists them last.
-        for some in (*parts(earlier, _AT_ONCE), *parts(asked, _AT_ONCE)):
-            later -= {one.item for one in some}
-            due = [one for one in attachments if later.isdisjoint(one.pages)]
-            attachments = [one for one in attachments if not later.isdisjoint(one.pages)]
-            records, _, kept = await self.withdrawal(due)
-            done += await self._retract(some, records, moved=request.moved)
-            followed += [kept.get(one.held.record.id) or self._outcome(one) for one in due]
-            yield Progress(len(done), len(planned), done[-1].title)
-        done = done[len(earlier) :] + done[: len(earlier)]
-        if done:
+        for batch in (*parts(originals, _BATCH_SIZE), *parts(requested, _BATCH_SIZE)):
+            remaining_items -= {target.item for target in batch}
+            batch_attachments = [
+                attachment
+                for attachment in attachments
+                if remaining_items.isdisjoint(attachment.deleted_pages)
+            ]
+            attachments = [
+                attachment
+                for attachment in attachments
+                if not remaining_items.isdisjoint(attachment.deleted_pages)
+            ]
+            records, _, kept_attachments = await self.draft_withdrawals(batch_attachments)
+            retracted += await self._retract_batch(batch, records, moved=request.moved)
+            attachment_outcomes += [
+                kept_attachments.get(attachment.stored.record.id) or self._describe_attachment(attachment)
+                for attachment in batch_attachments
+            ]
+            yield Progress(len(retracted), len(targets), retracted[-1].title)
+        retracted = retracted[len(originals) :] + retracted[: len(originals)]
+        if retracted:
             await self._env.store.erase_traces()
-        yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
+        yield RetractSummary(
+            tuple(retracted),
+            trusted_count,
+            attachments=tuple(attachment_outcomes),
+            former_readers=former_members,
+        )
 
-    async def _earlier(self, planned: Sequence[Retractable]) -> list[Retractable]:
-        """Find the "This has moved" originals of the `planned` items, so that they are deleted too."""
+    async def _find_moved_originals(self, targets: Sequence[RetractionTarget]) -> list[RetractionTarget]:
+        """Find the "This has moved" originals of the `targets` items, so that they are deleted too."""
         # An item leaves such a copy behind when it gets other readers.
-        view, named = self._people.view, {one.item for one in planned}
+        view, target_items = self._people.view, {target.item for target in targets}
         return await self._env.store.read(
             lambda db: [
-                _planned(db, notice)
-                for one in planned
-                for notice in notices_before(db, one.item)
-                if notice.record.item_id not in named and may_delete_alone(db, view, notice)
+                _plan_retraction(db, notice)
+                for target in targets
+                for notice in notices_before(db, target.item)
+                if notice.record.item_id not in target_items and may_delete_alone(db, view, notice)
             ]
         )
 
     async def _keep_history(self, item: Cid) -> None:
         store, view, now = self._env.store, self._people.view, self._env.now()
 
-        def kept(db: sqlite3.Connection) -> list[UnsignedVersion]:
-            later = later_items(db, item)
-            if (new := current_version(db, later[0]) if later else None) is None:
+        def draft_history(db: sqlite3.Connection) -> list[UnsignedVersion]:
+            successors = later_items(db, item)
+            if (successor := current_version(db, successors[0]) if successors else None) is None:
                 return []
-            annexes = annex_drafts(db, self._env, view, item, later[0], PRIVATE)
-            return history_drafts(db, store.files, item, new.record, view, now) + annexes
+            annexes = annex_drafts(db, self._env, view, item, successors[0], PRIVATE)
+            return history_drafts(db, store.files, item, successor.record, view, now) + annexes
 
-        if drafts := await store.read(kept):
+        if drafts := await store.read(draft_history):
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
         """Undo an import's change to an item's audience, by restoring the original for its old readers."""
         store = self._env.store
-        notices, was = await store.read(
+        notices, earlier_ids = await store.read(
             lambda db: (notices_before(db, item), state_of(db, item).earlier_items)
         )
         for notice in notices:
-            if notice.record.item_id in was[:1]:
-                draft = await asyncio.to_thread(restored_draft, store, notice, self._people.view)
-                [made] = await self._publisher.sign([draft])
+            if notice.record.item_id in earlier_ids[:1]:
+                draft = await asyncio.to_thread(draft_restoration, store, notice, self._people.view)
+                [signed_draft] = await self._publisher.sign([draft])
                 await self._publisher.commit(
-                    [made], in_transaction=partial(return_files, item=item, version=made.record)
+                    [signed_draft],
+                    in_transaction=partial(return_files, item=item, version=signed_draft.record),
                 )
 
-    async def _former_readers(self, planned: Sequence[Retractable]) -> tuple[FormerReader, ...]:
-        items, view = [(one.item, one.audience) for one in planned], self._people.view
-        found = await self._env.store.read(lambda db: former_readers(db, view, items))
+    async def _list_former_readers(self, targets: Sequence[RetractionTarget]) -> tuple[FormerReader, ...]:
+        items, view = [(target.item, target.audience) for target in targets], self._people.view
+        by_reader = await self._env.store.read(lambda db: former_readers(db, view, items))
         return tuple(
-            FormerReader(did_key(one), *view.name(one), found[one]) for one in sorted(found, key=view.name)
+            FormerReader(did_key(reader), *view.name(reader), by_reader[reader])
+            for reader in sorted(by_reader, key=view.name)
         )
 
-    async def _attachments(self, planned: Sequence[Retractable]) -> list[Attachment]:
-        items, view = [one.item for one in planned], self._people.view
-        return await self._env.store.read(lambda db: attachments_of(db, items, view))
+    async def _plan_attachments(self, targets: Sequence[RetractionTarget]) -> list[AttachmentPlan]:
+        items, view = [target.item for target in targets], self._people.view
+        return await self._env.store.read(lambda db: plan_attachments(db, items, view))
 
-    async def withdraw(self, attachment: Attachment, in_transaction: TransactionStep | None = None) -> None:
+    async def withdraw_attachment(
+        self, attachment: AttachmentPlan, in_transaction: TransactionStep | None = None
+    ) -> None:
         """Carry out the plan for one attachment. Raises DomainError if it has to stay."""
-        records, _, kept = await self.withdrawal([attachment])
-        if kept:
-            raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept.popitem()[1].note}")
+        records, _, kept_attachments = await self.draft_withdrawals([attachment])
+        if kept_attachments:
+            raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept_attachments.popitem()[1].note}")
         await self._publisher.commit(records, in_transaction=in_transaction)
 
-    async def withdrawal(
-        self, attachments: Sequence[Attachment]
+    async def draft_withdrawals(
+        self, attachments: Sequence[AttachmentPlan]
     ) -> tuple[list[SignedDraft | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
         """Make the records that delete attachments, or replace them by copies for fewer readers.
 
         Also return the ids of the copies, and the attachments that have to stay, by their versions.
         """
-        store, narrowing = self._env.store, Narrowing(self._env.store, self._publisher)
-        retractions, kept = [], {}
-        for one in (one for one in attachments if one.now != one.audience):
+        store, narrowing = self._env.store, AttachmentNarrower(self._env.store, self._publisher)
+        retractions, kept_attachments = [], {}
+        for attachment in (
+            candidate for candidate in attachments if candidate.new_audience != candidate.audience
+        ):
             try:
-                if one.now is not None:
-                    await asyncio.to_thread(narrowing.add, one, one.now)
-                draft = partial(self.draft, item=one.held.record.item_id, audience=one.audience)
-                retractions.append(replace(await store.read(draft), preconditions=one.preconditions))
+                if attachment.new_audience is not None:
+                    await asyncio.to_thread(narrowing.add, attachment, attachment.new_audience)
+                make_retraction = partial(
+                    self.draft_retraction, item=attachment.stored.record.item_id, audience=attachment.audience
+                )
+                retractions.append(
+                    replace(await store.read(make_retraction), preconditions=attachment.preconditions)
+                )
             except DomainError as error:
                 note = f"keeps its readers: {error.message}"
-                kept[one.held.record.id] = replace(self._outcome(one), outcome="kept", note=note)
-        return [*narrowing.records, *retractions], narrowing.new, kept
+                kept_attachments[attachment.stored.record.id] = replace(
+                    self._describe_attachment(attachment), outcome="kept", note=note
+                )
+        return [*narrowing.records, *retractions], narrowing.new_ids, kept_attachments
 
-    def _outcome(self, one: Attachment) -> AttachmentOutcome:
-        told = partial(AttachmentOutcome, cid_text(one.held.record.item_id), one.item.title)
-        if one.now is None:
-            return told("retracted", "is deleted with its note")
-        readers = readers_in_words(self._people.view, one.now)
-        if one.now != one.audience:
-            return told("narrowed", f"is for {readers} from now on, like the notes that still show it")
-        reason = "it may have been published by itself" if one.is_standalone else "another note shows it"
-        return told("kept", f"stays for {readers}: {reason}")
+    def _describe_attachment(self, attachment: AttachmentPlan) -> AttachmentOutcome:
+        make_outcome = partial(
+            AttachmentOutcome, cid_text(attachment.stored.record.item_id), attachment.item.title
+        )
+        if attachment.new_audience is None:
+            return make_outcome("retracted", "is deleted with its note")
+        readers = readers_in_words(self._people.view, attachment.new_audience)
+        if attachment.new_audience != attachment.audience:
+            return make_outcome(
+                "narrowed", f"is for {readers} from now on, like the notes that still show it"
+            )
+        reason = (
+            "it may have been published by itself" if attachment.is_standalone else "another note shows it"
+        )
+        return make_outcome("kept", f"stays for {readers}: {reason}")
 
-    def remembering(self, db: sqlite3.Connection, item: Cid) -> TransactionStep:
+    def prepare_fingerprints(self, db: sqlite3.Connection, item: Cid) -> TransactionStep:
         """Prepare to delete an item so that a later import does not publish its text again.
 
         Return a function that stores hashes of the text. Call it in the transaction that deletes the item.
         """
-        texts = _fingerprints(db, self._env.store.files, item)
+        fingerprints = _fingerprints(db, self._env.store.files, item)
 
-        def remember(db: sqlite3.Connection) -> None:
-            for file, text in texts:
-                note_retracted_text(db, file, text)
+        def store_fingerprints(db: sqlite3.Connection) -> None:
+            for file, digest in fingerprints:
+                note_retracted_text(db, file, digest)
 
-        return remember
+        return store_fingerprints
 
-    def draft(
-        self, db: sqlite3.Connection, item: Cid, audience: str | None, *, moved: bool = False, to: str = ""
+    def draft_retraction(
+        self,
+        db: sqlite3.Connection,
+        item: Cid,
+        audience: str | None,
+        *,
+        moved: bool = False,
+        new_audience: str = "",
     ) -> UnsignedRecord:
-        """Draft a retraction. `to` is the audience of a `moved` item's copy, if that is not stored yet."""
+        """Draft a retraction.
+
+        `new_audience` is the audience of a `moved` item's copy, if that is not stored yet.
+        """
         extra = seen_fields(db, item, self._env.keys.author)
-        if original := _copied_comment(db, item, self._env.keys.author):
+        if original := _find_original_comment(db, item, self._env.keys.author):
             extra |= forbidding_fields(original)
         if moved and name_in(audience or "") is not None:
             extra |= _move_fields(db, item)
-        if moved and (to == PRIVATE or is_private_now(db, item)):
+        if moved and (new_audience == PRIVATE or is_private_now(db, item)):
             extra[MOVED_FIELD] = True
         precondition = same_heads(state_of(db, item))
         return retraction_draft(
-            audience, item, precondition, extra=extra, in_transaction=self.remembering(db, item)
+            audience, item, precondition, extra=extra, in_transaction=self.prepare_fingerprints(db, item)
         )
 
-    async def _retract(
-        self, some: Sequence[Retractable], files: Sequence[SignedDraft | UnsignedRecord], *, moved: bool
+    async def _retract_batch(
+        self,
+        batch: Sequence[RetractionTarget],
+        attachment_records: Sequence[SignedDraft | UnsignedRecord],
+        *,
+        moved: bool,
     ) -> list[RetractedItem]:
         drafts = await self._env.store.read(
-            lambda db: [self.draft(db, one.item, one.audience, moved=moved) for one in some]
+            lambda db: [
+                self.draft_retraction(db, target.item, target.audience, moved=moved) for target in batch
+            ]
         )
         stored = await self._publisher.commit(
-            [*files, *drafts], *(it for one in some for it in one.preconditions)
+            [*attachment_records, *drafts],
+            *(precondition for target in batch for precondition in target.preconditions),
         )
         return [
-            replace(self._told(one), versions=outcome.removed, retraction=cid_text(record.id))
-            for one, (record, outcome) in zip(some, stored[-len(some) :], strict=True)
+            replace(self._describe_target(target), versions=outcome.removed, retraction=cid_text(record.id))
+            for target, (record, outcome) in zip(batch, stored[-len(batch) :], strict=True)
         ]
 
-    def _told(self, one: Retractable) -> RetractedItem:
-        readers, losses = audience_label(self._people.view, one.audience or PUBLIC), one.losses
+    def _describe_target(self, target: RetractionTarget) -> RetractedItem:
+        readers, losses = audience_label(self._people.view, target.audience or PUBLIC), target.losses
         has_remarks = losses.versions and losses != Losses(losses.versions)
         notes = (f"deletes {losses.words()}, for all readers",) if has_remarks else ()
-        return RetractedItem(cid_text(one.item), one.title, readers, one.versions, notes=notes, losses=losses)
+        return RetractedItem(
+            cid_text(target.item), target.title, readers, target.versions, notes=notes, losses=losses
+        )
 
-    def plan(
-        self, db: sqlite3.Connection, named: Sequence[StoredRecord], request: RetractRequest
-    ) -> list[Retractable]:
-        """Plan to retract the user's items and remarks in `named`, newest first."""
-        me, held = self._env.keys.author, dict[Cid, StoredRecord]()
-        for one in named:
-            if one.record.kind in ABOUT_KINDS:
-                held[name_of(one.record)] = _own_remark(
-                    one, self._people.view, state_of(db, one.record.item_id)
+    def plan_retractions(
+        self, db: sqlite3.Connection, records: Sequence[StoredRecord], request: RetractRequest
+    ) -> list[RetractionTarget]:
+        """Plan to retract the user's items and remarks in `records`, newest first."""
+        me, own_records = self._env.keys.author, dict[Cid, StoredRecord]()
+        for stored in records:
+            if stored.record.kind in ABOUT_KINDS:
+                own_records[name_of(stored.record)] = _require_own_remark(
+                    stored, self._people.view, state_of(db, stored.record.item_id)
                 )
             # An import may have continued other people's items.
-            elif request.items or _newest(db, one.record.item_id, me):
-                held[one.record.item_id] = _own_version(db, one, self._people.view)
-        found = [_planned(db, one) for one in sorted(held.values(), key=lambda one: -one.record.time)]
+            elif request.items or _newest_own_version(db, stored.record.item_id, me):
+                own_records[stored.record.item_id] = _require_own_version(db, stored, self._people.view)
+        targets = [
+            _plan_retraction(db, own_record)
+            for own_record in sorted(own_records.values(), key=lambda own_record: -own_record.record.time)
+        ]
         if request.moved:  # A private note is to keep all comments.
             return [
-                replace(one, preconditions=(*one.preconditions, same_remarks(db, one.item))) for one in found
+                replace(target, preconditions=(*target.preconditions, same_remarks(db, target.item)))
+                for target in targets
             ]
-        return found
+        return targets
 
 
-def _copied_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> Cid | None:
+def _find_original_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> Cid | None:
     """Find the original of a comment that the user passed on."""
     copies = (get(db, cid) for _, cid, _ in remarks_named(db, name, me))
-    return next((original_of(held.record) for held in copies if held), None)
+    return next((original_of(copy.record) for copy in copies if copy), None)
 
 
 def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
@@ -309,26 +373,29 @@ def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
     return {"ended": ENDED_MOVED} if source is None else {"ended": ENDED_MOVED, "source": source}
 
 
-def check_whole(ref: str) -> None:
+def check_whole_item(ref: str) -> None:
     """Raise DomainError if `ref` names a single version (with `@`). Only whole items can be retracted."""
-    whole, version = split_version(ref)
+    item_ref, version = split_version(ref)
     if version is not None:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
             f"{ref!r} is one version, and can only be deleted with all the others",
-            NextStep(Step.RETRACT_ITEM, {"item": whole}),
+            NextStep(Step.RETRACT_ITEM, {"item": item_ref}),
         )
 
 
-def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: bool) -> list[Cid]:
+def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last_import: bool) -> list[Cid]:
     """List the items that were published from the files or folders `paths`.
 
-    If `last` is true, add the items of the most recent import.
+    If `with_last_import` is true, add the items of the most recent import.
     """
     items: list[Cid] = []
     for path in paths:
-        at = source_at(db, path)
-        found = [one.item for one in (*([] if at is None else [at]), *sources_below(db, path))]
+        exact_source = source_at(db, path)
+        found = [
+            source.item
+            for source in (*([] if exact_source is None else [exact_source]), *sources_below(db, path))
+        ]
         found += [item for item, _ in left_below(db, path)]
         if not found:
             raise DomainError(
@@ -337,7 +404,7 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: boo
                 NextStep(Step.LIST_OWN_ITEMS),
             )
         items += found
-    if last:
+    if with_last_import:
         imported = last_import(db)
         if imported is None or not imported.items:
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "nothing of the last import is left")
@@ -345,14 +412,14 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: boo
     return list(dict.fromkeys(items))
 
 
-def _own_remark(held: StoredRecord, view: PeopleView, state: ItemState) -> StoredRecord:
-    if held.record.author != view.me:
-        problem = f"only its author can delete a {held.record.kind}"
-        raise DomainError(ErrorCode.NOT_YOURS, problem, _instead_of_retracting(held, view, state))
-    return held
+def _require_own_remark(remark: StoredRecord, view: PeopleView, state: ItemState) -> StoredRecord:
+    if remark.record.author != view.me:
+        problem = f"only its author can delete a {remark.record.kind}"
+        raise DomainError(ErrorCode.NOT_YOURS, problem, _suggest_alternative(remark, view, state))
+    return remark
 
 
-def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
+def _find_audience_changes_to_undo(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
     """Find the items whose audience the last import changed, if `request` undoes that import.
 
     These items get their previous readers back.
@@ -365,15 +432,15 @@ def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
     return set()
 
 
-def _instead_of_retracting(held: StoredRecord, view: PeopleView, state: ItemState) -> NextStep | str:
-    if name_in(held.record.audience or "") is None:
-        return NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)})
+def _suggest_alternative(stored: StoredRecord, view: PeopleView, state: ItemState) -> NextStep | str:
+    if name_in(stored.record.audience or "") is None:
+        return NextStep(Step.BLOCK_PERSON, {"person": did_key(stored.record.author)})
     # Blocking a colleague would hide all their work for the circle.
-    item = {"item": cid_text(state.item if held.record.is_item else held.record.id)}
+    item = {"item": cid_text(state.item if stored.record.is_item else stored.record.id)}
     if is_admin(state, view):
-        trash = "put it into the trash, or " if held.record.is_item else ""
+        trash = "put it into the trash, or " if stored.record.is_item else ""
         return Notice(f"as an admin you can {trash}erase it", NextStep(Step.ERASE_ITEM, item))
-    return NextStep(Step.TRASH_ITEM, item) if held.record.kind == "page" else "ask its author or an admin"
+    return NextStep(Step.TRASH_ITEM, item) if stored.record.kind == "page" else "ask its author or an admin"
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
@@ -382,16 +449,18 @@ def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[
     return [
         (source.file, fingerprint(parsed.text))
         for source in sources_of(db, item)
-        if (held := get(db, source.record))
-        and (parsed := stored_text(db, files, held.record))
+        if (version := get(db, source.record))
+        and (parsed := parse_stored_text(db, files, version.record))
         and parsed.text
     ]
 
 
-def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> StoredRecord | None:
+def _newest_own_version(db: sqlite3.Connection, item: Cid, me: AuthorId) -> StoredRecord | None:
     """Find the newest version of an item that the user wrote."""
-    own = [one for one in versions(db, item) if one.record.author == me]
-    return next((one for one in own if one.head), own[0] if own else None)
+    own_versions = [version for version in versions(db, item) if version.record.author == me]
+    return next(
+        (version for version in own_versions if version.head), own_versions[0] if own_versions else None
+    )
 
 
 def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRecord) -> bool:
@@ -400,45 +469,47 @@ def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRec
     return (
         notice.record.author == view.me
         and not only_reads(view, state.circle)
-        and not is_joint(db, view, state)
+        and not has_other_authors(db, view, state)
         and not protected_versions(db, state, view)
     )
 
 
-def _planned(db: sqlite3.Connection, held: StoredRecord) -> Retractable:
-    if held.record.kind in ABOUT_KINDS:
-        name = name_of(held.record)
-        title = held.record.body.text if isinstance(held.record.body, Comment) else held.record.kind
-        return Retractable(
+def _plan_retraction(db: sqlite3.Connection, stored: StoredRecord) -> RetractionTarget:
+    if stored.record.kind in ABOUT_KINDS:
+        name = name_of(stored.record)
+        title = stored.record.body.text if isinstance(stored.record.body, Comment) else stored.record.kind
+        return RetractionTarget(
             name,
             title,
-            held.record.audience,
-            len(remarks_named(db, name, held.record.author)),
-            losses_of(db, [held.record]),
+            stored.record.audience,
+            len(remarks_named(db, name, stored.record.author)),
+            count_losses(db, [stored.record]),
         )
-    title = held.record.body.title if isinstance(held.record.body, Item) else ""
-    item, found = held.record.item_id, versions(db, held.record.item_id)
+    title = stored.record.body.title if isinstance(stored.record.body, Item) else ""
+    item, item_versions = stored.record.item_id, versions(db, stored.record.item_id)
     # On a page of somebody else it is the user's own versions that are taken back.
-    authors = {one.record.id: one.record.author for one in found}
-    is_whole = authors.get(item) == held.record.author
-    records = (*(one.record for one in found), *all_remarks(db, item))
-    losses = losses_of(db, [one for one in records if is_whole or one.author == held.record.author])
-    return Retractable(
-        item, title, held.record.audience, losses.versions, losses, (same_heads(state_of(db, item)),)
+    authors = {version.record.id: version.record.author for version in item_versions}
+    is_owner = authors.get(item) == stored.record.author
+    records = (*(version.record for version in item_versions), *all_remarks(db, item))
+    losses = count_losses(
+        db, [record for record in records if is_owner or record.author == stored.record.author]
+    )
+    return RetractionTarget(
+        item, title, stored.record.audience, losses.versions, losses, (same_heads(state_of(db, item)),)
     )
 
 
-def _own_version(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> StoredRecord:
+def _require_own_version(db: sqlite3.Connection, version: StoredRecord, view: PeopleView) -> StoredRecord:
     """Return the user's newest version of an item. Raises DomainError if the user wrote none."""
-    if not isinstance(held.record.body, Item):
+    if not isinstance(version.record.body, Item):
         raise DomainError(
-            ErrorCode.CONFLICT, f"a {held.record.kind} cannot be deleted", "name a page or file"
+            ErrorCode.CONFLICT, f"a {version.record.kind} cannot be deleted", "name a page or file"
         )
-    own = _newest(db, held.record.item_id, view.me)
-    if own is None:
+    own_version = _newest_own_version(db, version.record.item_id, view.me)
+    if own_version is None:
         raise DomainError(
             ErrorCode.NOT_YOURS,
             "only its author can delete it",
-            _instead_of_retracting(held, view, state_of(db, held.record.item_id)),
+            _suggest_alternative(version, view, state_of(db, version.record.item_id)),
         )
-    return own
+    return own_version

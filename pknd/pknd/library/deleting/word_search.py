@@ -16,11 +16,17 @@ from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.text.gaps import GAP
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import MARKDOWN
-from pknd.library.deleting.erasing_words import Finding, circle_items, find_words, hits_in, note_on_folders
-from pknd.library.deleting.plans import Act, Erasure
-from pknd.library.deleting.recent_words import RecentWords
-from pknd.library.deleting.typed import all_text
-from pknd.library.deleting.words import Words
+from pknd.library.deleting.erasing_words import (
+    WordSearchResult,
+    circle_items,
+    plan_word_erasure,
+    search_texts,
+    warn_of_folder_names,
+)
+from pknd.library.deleting.plans import DeletionOutcome, Erasure
+from pknd.library.deleting.recent_words import RecentlyErasedWords
+from pknd.library.deleting.typed_text import list_draft_texts
+from pknd.library.deleting.words import WordMatcher
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.drafts import draft_rows, read_tree
@@ -29,13 +35,15 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import parts
 from pknd.storage.store.store import Store
 
-_SEARCHED_AT_ONCE = 50
+_BATCH_SIZE = 50
 _MAX_LISTED_TITLES = 10
 _MAX_HITS = 200
 """Limit on the lines that are shown of one page."""
-_UNREAD = "pkn cannot search {files} completely, so check for the words yourself: "
-_TEXT_ONLY = "pkn searched the typed text of {files}, so check any pictures and scanned pages yourself: "
-_REASONS = {
+_UNSEARCHABLE_WARNING = "pkn cannot search {files} completely, so check for the words yourself: "
+_TEXT_ONLY_WARNING = (
+    "pkn searched the typed text of {files}, so check any pictures and scanned pages yourself: "
+)
+_LEFTOVER_WARNINGS = {
     INSIDE_WORDS: "the letters stay inside longer words, in {titles}",
     ELSEWHERE: "the words stay in the {place}, in {titles}; erase them there too, or ask an admin of it",
     NOT_CLEANED: "the words are still in {titles}",
@@ -43,13 +51,18 @@ _REASONS = {
 
 
 class WordSearch:
-    """One search. With `is_check` the erasure is over, and all that it finds is left."""
+    """One search. With `is_verification` the erasure is over, and all that it finds is left."""
 
     def __init__(
-        self, store: Store, view: PeopleView, request: RetractRequest, *, is_check: bool = False
+        self, store: Store, view: PeopleView, request: RetractRequest, *, is_verification: bool = False
     ) -> None:
-        self._store, self._view, self._is_check, self._is_plan = store, view, is_check, request.dry_run
-        self._words = Words(request.words or "", inside=request.inside_words)
+        self._store, self._view, self._is_verification, self._is_dry_run = (
+            store,
+            view,
+            is_verification,
+            request.dry_run,
+        )
+        self._words = WordMatcher(request.words or "", inside=request.inside_words)
         circle = find_circle(view, request.circle or "")
         if view.me not in circle.admins:
             admins = view.listed(circle.admins) or "for one"
@@ -59,17 +72,22 @@ class WordSearch:
                 f"ask {admins}; if this is a password or a key, change it now",
             )
         team, sections = followed_team(circle) or circle.id, view.sections_of(circle.id)
-        self._searched = list(dict.fromkeys((circle.id, team, *(one.id for one in view.sections_of(team)))))
-        self._covered = {
+        self._searched_circles = list(
+            dict.fromkeys((circle.id, team, *(section.id for section in view.sections_of(team))))
+        )
+        self._target_circles = {
             circle.id,
-            *(one.id for one in sections if request.sections and view.me in one.admins),
+            *(section.id for section in sections if request.sections and view.me in section.admins),
         }
-        self._agreed = None if request.shown is None else set(request.shown.split())
+        self._confirmed_digests = None if request.shown is None else set(request.shown.split())
         self.digests = list[str]()
         """One for the hits of each page or draft that is to be cleaned."""
         self._problems = list[str]()
-        self._unread: dict[str, dict[Cid, str]] = {_UNREAD: {}, _TEXT_ONLY: {}}
-        self._left = list[tuple[str, WordsLeft]]()
+        self._unsearchable_files: dict[str, dict[Cid, str]] = {
+            _UNSEARCHABLE_WARNING: {},
+            _TEXT_ONLY_WARNING: {},
+        }
+        self._leftovers = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
         """Each with its page's title and hits."""
         self.drafts = dict[str, RetractedItem]()
@@ -77,140 +95,182 @@ class WordSearch:
     async def run(self) -> AsyncIterator[Progress]:
         store = self._store
         items = await store.read(
-            lambda db: [item for one in self._searched for item in circle_items(db, one)]
+            lambda db: [item for circle in self._searched_circles for item in circle_items(db, circle)]
         )
-        for number, some in enumerate(parts(items, _SEARCHED_AT_ONCE)):
+        for number, batch in enumerate(parts(items, _BATCH_SIZE)):
             yield Progress(
-                number * _SEARCHED_AT_ONCE, len(items), "searching again" if self._is_check else "searching"
+                number * _BATCH_SIZE, len(items), "searching again" if self._is_verification else "searching"
             )
-            await store.read(partial(self._search_items, items=some))
+            await store.read(partial(self._search_items, items=batch))
         await store.read(self._search_drafts)
-        await store.read(self._search_trees)
-        for circle in self._searched:
-            self._problems += await store.read(partial(note_on_folders, circle=circle, words=self._words))
+        await store.read(self._search_legacy_drafts)
+        for circle in self._searched_circles:
+            self._problems += await store.read(
+                partial(warn_of_folder_names, circle=circle, words=self._words)
+            )
 
-    def plan_again(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
+    def replan(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
         """Search an item that has changed. Return None if it has no hits left that the user agreed to."""
         self.plans = []
         self._search_items(db, [item])
         return self.plans[0][1] if self.plans else None
 
-    def note_words(self, recent: RecentWords) -> None:
-        recent.note(self._words, self._covered)
+    def remember_words(self, recent: RecentlyErasedWords) -> None:
+        recent.add(self._words, self._target_circles)
 
     def clean_drafts(self, db: sqlite3.Connection) -> None:
         for name in self.drafts:
-            clean_private_draft(db, name, partial(self._words.cleaned, media_type=MARKDOWN))
+            clean_private_draft(db, name, partial(self._words.erase_from, media_type=MARKDOWN))
 
     @property
-    def left(self) -> tuple[WordsLeft, ...]:
-        return tuple(one for _, one in self._left)
+    def leftovers(self) -> tuple[WordsLeft, ...]:
+        return tuple(leftover for _, leftover in self._leftovers)
 
     @property
     def warnings(self) -> list[str]:
         groups = dict[tuple[str, str], dict[str, None]]()
-        for circle, one in self._left:
-            place = f"{'section' if followed_team(self._view.circles.get(circle)) else 'team'} {one.audience}"
-            groups.setdefault((one.reason, place if one.reason == ELSEWHERE else ""), {})[repr(one.title)] = (
-                None
+        for circle, leftover in self._leftovers:
+            place = (
+                f"{'section' if followed_team(self._view.circles.get(circle)) else 'team'} "
+                f"{leftover.audience}"
             )
-        unread = (
+            groups.setdefault((leftover.reason, place if leftover.reason == ELSEWHERE else ""), {})[
+                repr(leftover.title)
+            ] = None
+        file_warnings = (
             warning.format(files=count(len(titles), "file")) + ", ".join(sorted(titles.values()))
-            for warning, titles in self._unread.items()
+            for warning, titles in self._unsearchable_files.items()
             if titles
         )
-        return [*self._problems, *unread] + [
-            _REASONS[reason].format(place=place, titles=summarise_names(list(titles), _MAX_LISTED_TITLES))
+        return [*self._problems, *file_warnings] + [
+            _LEFTOVER_WARNINGS[reason].format(
+                place=place, titles=summarise_names(list(titles), _MAX_LISTED_TITLES)
+            )
             for (reason, place), titles in groups.items()
         ]
 
     def _search_items(self, db: sqlite3.Connection, items: Sequence[Cid]) -> None:
         for state in (state_of(db, item) for item in items):
-            found = find_words(db, self._store.files, state, self._words, self._view)
-            ref, title = cid_text(state.item), self._words.cleaned(state.text_merge.title)
+            finding = plan_word_erasure(db, self._store.files, state, self._words, self._view)
+            ref, title = cid_text(state.item), self._words.erase_from(state.text_merge.title)
             if (
-                self._goes(ref, title, state.circle or "", found, can_go=found.plan is not None)
-                and found.plan
+                self._decide_erasure(
+                    ref, title, state.circle or "", finding, can_erase=finding.plan is not None
+                )
+                and finding.plan
             ):
-                self.plans.append((title, found.plan, self._shown(found.hits)))
-            if (found.is_unread or found.may_have_pictures) and state.circle in self._covered:
-                self._unread[_UNREAD if found.is_unread else _TEXT_ONLY][state.item] = repr(title)
-            if found.problem is not None and state.circle in self._covered:
-                self._problems.append(f"{title!r} (pkn:{ref}): {found.problem}")
+                self.plans.append((title, finding.plan, self._hits_for_display(finding.hits)))
+            if (
+                finding.is_partly_searched or finding.may_have_pictures
+            ) and state.circle in self._target_circles:
+                self._unsearchable_files[
+                    _UNSEARCHABLE_WARNING if finding.is_partly_searched else _TEXT_ONLY_WARNING
+                ][state.item] = repr(title)
+            if finding.problem is not None and state.circle in self._target_circles:
+                self._problems.append(f"{title!r} (pkn:{ref}): {finding.problem}")
 
     def _search_drafts(self, db: sqlite3.Connection) -> None:
-        named = {audience_label(self._view, one): one for one in self._searched}
+        circles_by_label = {
+            audience_label(self._view, circle_id): circle_id for circle_id in self._searched_circles
+        }
         for draft in private_drafts(db):
             base = draft.base
-            circle = state_of(db, base.item).circle if base else named.get(draft.fields.get("to", ""))
-            if circle is None or circle not in self._searched:
+            circle = (
+                state_of(db, base.item).circle if base else circles_by_label.get(draft.fields.get("to", ""))
+            )
+            if circle is None or circle not in self._searched_circles:
                 continue
             texts = (
                 draft.present.full_text,
                 draft.fields.get("message"),
                 base.content.full_text if base and base.content else None,
             )
-            found = hits_in(self._words, [("draft", text) for text in texts])
+            finding = search_texts(self._words, [("draft", text) for text in texts])
             ref, title = (
                 cid_text(base.item) if base else "",
-                f"{self._words.cleaned(draft.present.title) or 'Untitled'} (draft)",
+                f"{self._words.erase_from(draft.present.title) or 'Untitled'} (draft)",
             )
-            if self._goes(ref, title, circle, found, can_go=True):
+            if self._decide_erasure(ref, title, circle, finding, can_erase=True):
                 note, label = (
                     f"your draft gets {GAP} in place of the words",
                     audience_label(self._view, circle),
                 )
                 self.drafts[draft.id] = RetractedItem(
-                    ref, title, label, 0, act=Act.CLEANED.value, notes=(note,), hits=self._shown(found.hits)
+                    ref,
+                    title,
+                    label,
+                    0,
+                    act=DeletionOutcome.CLEANED.value,
+                    notes=(note,),
+                    hits=self._hits_for_display(finding.hits),
                 )
 
-    def _search_trees(self, db: sqlite3.Connection) -> None:
+    def _search_legacy_drafts(self, db: sqlite3.Connection) -> None:
         """Name the drafts of release 0.4 with the words. Only an editor can turn their steps into text."""
-        cleaned = {one.id for one in self.drafts.values()}
-        for row in (one for one in draft_rows(db) if one.drops is not None):
+        cleaned_refs = {draft.id for draft in self.drafts.values()}
+        for row in (candidate for candidate in draft_rows(db) if candidate.drops is not None):
             state, ref = state_of(db, row.item), cid_text(row.item)
-            if state.circle in self._searched and ref not in cleaned and (tree := read_tree(db, row.number)):
-                found = hits_in(self._words, [("draft", text) for text in all_text(tree)])
-                title = f"{self._words.cleaned(state.text_merge.title)} (draft)"
-                self._goes(ref, title, state.circle or "", found, can_go=False)
-                if found.hits:
+            if (
+                state.circle in self._searched_circles
+                and ref not in cleaned_refs
+                and (tree := read_tree(db, row.number))
+            ):
+                finding = search_texts(self._words, [("draft", text) for text in list_draft_texts(tree)])
+                title = f"{self._words.erase_from(state.text_merge.title)} (draft)"
+                self._decide_erasure(ref, title, state.circle or "", finding, can_erase=False)
+                if finding.hits:
                     self._problems.append(
                         f"{title!r} is from pkn 0.4: discard it, or open it and erase again"
                     )
 
-    def _goes(self, ref: str, title: str, circle: str, found: Finding, *, can_go: bool) -> bool:
+    def _decide_erasure(
+        self, ref: str, title: str, circle: str, finding: WordSearchResult, *, can_erase: bool
+    ) -> bool:
         """Tell whether the words are to be erased in a page, and note those that stay."""
-        is_covered, left = (
-            circle in self._covered,
+        is_target, make_leftover = (
+            circle in self._target_circles,
             partial(WordsLeft, ref, title, audience_label(self._view, circle)),
         )
-        if found.spared and is_covered:
-            self._left.append((circle, left(INSIDE_WORDS, self._shown(found.spared, mask="…"))))
-        goes = can_go and is_covered and bool(found.hits) and self._is_agreed(ref, title, found.hits)
-        goes = goes and not self._is_check
-        if found.hits and not goes:
-            self._left.append(
-                (circle, left(NOT_CLEANED if is_covered else ELSEWHERE, self._shown(found.hits, mask="…")))
+        if finding.spared_hits and is_target:
+            self._leftovers.append(
+                (circle, make_leftover(INSIDE_WORDS, self._hits_for_display(finding.spared_hits, mask="…")))
             )
-        return goes
+        will_erase = (
+            can_erase and is_target and bool(finding.hits) and self._is_confirmed(ref, title, finding.hits)
+        )
+        will_erase = will_erase and not self._is_verification
+        if finding.hits and not will_erase:
+            self._leftovers.append(
+                (
+                    circle,
+                    make_leftover(
+                        NOT_CLEANED if is_target else ELSEWHERE,
+                        self._hits_for_display(finding.hits, mask="…"),
+                    ),
+                )
+            )
+        return will_erase
 
-    def _is_agreed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
+    def _is_confirmed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
         """Tell whether the user's yes covers a page's hits. An edit of its other lines does not matter."""
-        lines = sorted({(one.before, one.words, one.after) for one in hits})
+        lines = sorted({(hit.before, hit.words, hit.after) for hit in hits})
         self.digests.append(digest := blake2b(repr((ref, lines)).encode(), digest_size=8).hexdigest())
-        if self._agreed is None or digest in self._agreed:
+        if self._confirmed_digests is None or digest in self._confirmed_digests:
             return True
         self._problems.append(f"the hits in {title!r} have changed since you saw them; erase the words again")
         return False
 
-    def _shown(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
+    def _hits_for_display(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
         """Hide the words unless the user is about to decide. A script's output often ends in a log."""
-        shown, clean = hits[:_MAX_HITS], self._words.masked
-        if not self._is_plan:
+        listed_hits, mask_words = hits[:_MAX_HITS], self._words.mask_in
+        if not self._is_dry_run:
             # A hit without words is a quote, which may hold a part of them.
-            shown = [
-                WordHit(one.place, clean(one.before) if one.words else "", mask, clean(one.after))
-                for one in shown
+            listed_hits = [
+                WordHit(hit.place, mask_words(hit.before) if hit.words else "", mask, mask_words(hit.after))
+                for hit in listed_hits
             ]
-        more = len(hits) - len(shown)
-        return (*shown, *([WordHit("more", f"{more} further lines", "", "")] if more else ()))
+        omitted_count = len(hits) - len(listed_hits)
+        return (
+            *listed_hits,
+            *([WordHit("more", f"{omitted_count} further lines", "", "")] if omitted_count else ()),
+        )

@@ -22,10 +22,10 @@ from pknd.library.deleting.gaps import markdown_gaps
 _MIN_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
-_UNBOUNDED = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]")
+_UNSPACED_SCRIPTS = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]")
 """Scripts in which no space ends a name. Korean appends its particles."""
-_ALIKE = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
-_WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
+_EQUIVALENT_CHARS = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
+_SYNTAX_WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
 """Generous pattern for the syntax between two letters of one word."""
 _SPACE = re.compile(r"[^\S\n]*+(\n)?[^\S\n]*+")
 _NAME_IN_TAG = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
@@ -33,84 +33,96 @@ _NAME_IN_TAG = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
 
 @value_class
 class Hit:
-    """One occurrence in its line. `pieces` are its places in the source, between which syntax may stand."""
+    """One occurrence in its line.
+
+    `source_spans` are its places in the source, between which syntax may stand.
+    """
 
     before: str
     words: str
     after: str
-    pieces: tuple[tuple[int, int], ...]
+    source_spans: tuple[tuple[int, int], ...]
     is_spared: bool
     """It is only a part of a longer word, and stays."""
 
 
-class Words:
+class WordMatcher:
     """Matcher for the words to erase. Ignores case, Unicode normalization, spacing and formatting.
 
     Words of letters alone match only as whole words, unless `inside` is true.
     """
 
-    def __init__(self, typed: str, *, inside: bool = False) -> None:
-        if len(remove_whitespace(typed)) < _MIN_CHARS:
+    def __init__(self, query: str, *, inside: bool = False) -> None:
+        if len(remove_whitespace(query)) < _MIN_CHARS:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "the words are too short", f"give {_MIN_CHARS} or more characters"
             )
-        self.typed = typed
-        self._are_letters = all(category(char)[0] in "LM" for char in remove_whitespace(typed))
-        self.are_whole = self._are_letters and not inside
-        forms = dict.fromkeys(normalize(form, typed) for form in ("NFC", "NFD"))
+        self.query = query
+        self._is_letters_only = all(category(char)[0] in "LM" for char in remove_whitespace(query))
+        self.whole_words_only = self._is_letters_only and not inside
+        forms = dict.fromkeys(normalize(form, query) for form in ("NFC", "NFD"))
         # An address has a plus, a hyphen or an underscore for a space.
-        spelt = (
-            r"(?:\s+|[+_-])".join("".join(map(_character, one)) for one in form.split()) for form in forms
+        patterns = (
+            r"(?:\s+|[+_-])".join("".join(map(_pattern_for_char, word)) for word in form.split())
+            for form in forms
         )
-        self._pattern = re.compile("|".join(spelt), re.IGNORECASE)
-        longest = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in forms)
-        self._sign = re.compile("|".join(map(_WITHIN_WORD.join, longest)), re.IGNORECASE)
+        self._pattern = re.compile("|".join(patterns), re.IGNORECASE)
+        longest_words = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in forms)
+        self._prefilter = re.compile("|".join(map(_SYNTAX_WITHIN_WORD.join, longest_words)), re.IGNORECASE)
         """Quick test that spares most texts the stripping of their syntax."""
 
-    def are_in(self, *texts: str | None) -> bool:
-        return any(not hit.is_spared for text in texts if text for hit in self.hits(text))
+    def matches_any(self, *texts: str | None) -> bool:
+        return any(not hit.is_spared for text in texts if text for hit in self.find_hits(text))
 
-    def cleaned(self, text: str, media_type: str = "text/plain") -> str:
+    def erase_from(self, text: str, media_type: str = "text/plain") -> str:
         """Put "[erased]" in place of the words. The syntax around and between them stays."""
-        pieces = sorted(piece for hit in self.hits(text) if not hit.is_spared for piece in hit.pieces)
-        is_markdown = pieces and media_type == MARKDOWN
-        gaps = markdown_gaps(text, pieces) if is_markdown else ((*piece, GAP) for piece in pieces)
+        spans = sorted(span for hit in self.find_hits(text) if not hit.is_spared for span in hit.source_spans)
+        is_markdown = spans and media_type == MARKDOWN
+        gaps = markdown_gaps(text, spans) if is_markdown else ((*span, GAP) for span in spans)
         return Traced(text).edited(gaps).text
 
-    def masked(self, line: str) -> str:
+    def mask_in(self, line: str) -> str:
         """Hide the words in any spelling, also inside longer words."""
-        pieces = sorted(piece for hit in self.hits(line) if not hit.is_spared for piece in hit.pieces)
-        return self._pattern.sub("…", Traced(line).edited((*piece, "…") for piece in pieces).text)
+        spans = sorted(span for hit in self.find_hits(line) if not hit.is_spared for span in hit.source_spans)
+        return self._pattern.sub("…", Traced(line).edited((*span, "…") for span in spans).text)
 
-    def hits(self, text: str) -> Iterator[Hit]:
+    def find_hits(self, text: str) -> Iterator[Hit]:
         """Yield each occurrence once. The readers' view comes first, and decides whether a word is whole."""
         decoded = (source := Traced(text)).decoded()
-        if not any(self._sign.search(one.text) for one in {source, decoded}):
+        if not any(self._prefilter.search(reading.text) for reading in {source, decoded}):
             return
-        shown = traced_markdown(text)
-        readings = {one.text: one for one in (shown.decoded(), shown, decoded, source)}
-        known: set[int] | None = None
+        displayed = traced_markdown(text)
+        readings = {
+            candidate.text: candidate for candidate in (displayed.decoded(), displayed, decoded, source)
+        }
+        ignored_offsets: set[int] | None = None
         for reading in readings.values():
-            at, seen = 0, list[tuple[int, int]]()
-            while found := self._pattern.search(reading.text, at):
-                known = self._no_words(text) if known is None else known
-                hit = self._hit(text, reading, *found.span(), known)
-                at = found.start() + 1 if hit.is_spared else found.end()
-                if hit.pieces:
-                    seen += hit.pieces
+            offset, matched_spans = 0, list[tuple[int, int]]()
+            while match := self._pattern.search(reading.text, offset):
+                ignored_offsets = (
+                    self._find_ignored_offsets(text) if ignored_offsets is None else ignored_offsets
+                )
+                hit = self._build_hit(text, reading, *match.span(), ignored_offsets)
+                offset = match.start() + 1 if hit.is_spared else match.end()
+                if hit.source_spans:
+                    matched_spans += hit.source_spans
                     yield hit
-            if known is not None:
-                known.update(*(range(*piece) for piece in seen))
+            if ignored_offsets is not None:
+                ignored_offsets.update(*(range(*span) for span in matched_spans))
 
-    def _hit(self, source: str, reading: Traced, begin: int, end: int, known: set[int]) -> Hit:
-        text, pieces = reading.text, list[tuple[int, int]]()
-        for first, last in (reading.source_of(at) for at in range(begin, end) if not text[at].isspace()):
-            if first in known:
+    def _build_hit(
+        self, source: str, reading: Traced, begin: int, end: int, ignored_offsets: set[int]
+    ) -> Hit:
+        text, spans = reading.text, list[tuple[int, int]]()
+        for first, last in (
+            reading.source_of(offset) for offset in range(begin, end) if not text[offset].isspace()
+        ):
+            if first in ignored_offsets:
                 continue
-            if pieces and _is_space(source, pieces[-1][1], first):
-                pieces[-1] = pieces[-1][0], last
+            if spans and _is_erasable_space(source, spans[-1][1], first):
+                spans[-1] = spans[-1][0], last
             else:
-                pieces.append((first, last))
+                spans.append((first, last))
         before, after = text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + _CONTEXT_CHARS]
         is_inside = _are_one_word(before[-1:], text[begin]) or _are_one_word(text[end - 1], after[:1])
         # A cut word at the rim could be a part of the same secret.
@@ -122,33 +134,35 @@ class Words:
             before.rpartition("\n")[2].lstrip(),
             " ".join(text[begin:end].split()),
             after.partition("\n")[0].rstrip(),
-            tuple(pieces),
-            self.are_whole and is_inside,
+            tuple(spans),
+            self.whole_words_only and is_inside,
         )
 
-    def _no_words(self, text: str) -> set[int]:
+    def _find_ignored_offsets(self, text: str) -> set[int]:
         """Find the offsets of letters that are no words: earlier gaps, and names such as `<mark>`."""
-        spans = [found.span() for found in ANY_GAP.finditer(text)]
+        spans = [gap.span() for gap in ANY_GAP.finditer(text)]
         closed = closed_elements(text)
-        for tag in TAG.finditer(text) if self._are_letters else ():
+        for tag in TAG.finditer(text) if self._is_letters_only else ():
             if is_markup(text, tag.start(), closed):
                 spans += [name.span(1) for name in _NAME_IN_TAG.finditer(text, *tag.span())]
         return set(chain.from_iterable(range(*span) for span in spans))
 
 
-def _is_space(source: str, begin: int, end: int) -> bool:
+def _is_erasable_space(source: str, begin: int, end: int) -> bool:
     """Tell whether a part of the source can go with the words around it. The end of a block cannot."""
-    found = _SPACE.fullmatch(Traced(source[begin:end]).decoded().text)
-    if found is None or not found[1]:
-        return found is not None
+    match = _SPACE.fullmatch(Traced(source[begin:end]).decoded().text)
+    if match is None or not match[1]:
+        return match is not None
     line = source[source.rfind("\n", 0, begin) + 1 : begin]
-    return not any(sign in line for sign in ("# ", "|", "```", "~~~"))
+    return not any(marker in line for marker in ("# ", "|", "```", "~~~"))
 
 
 def _are_one_word(*neighbours: str) -> bool:
-    return all(char and category(char)[0] in "LMN" and not _UNBOUNDED.match(char) for char in neighbours)
+    return all(
+        char and category(char)[0] in "LMN" and not _UNSPACED_SCRIPTS.match(char) for char in neighbours
+    )
 
 
-def _character(char: str) -> str:
-    alike = next((group for group in _ALIKE if char in group), char)
-    return char if char.isalnum() else rf"\\?[{re.escape(alike)}]"
+def _pattern_for_char(char: str) -> str:
+    equivalents = next((group for group in _EQUIVALENT_CHARS if char in group), char)
+    return char if char.isalnum() else rf"\\?[{re.escape(equivalents)}]"

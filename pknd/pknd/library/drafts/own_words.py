@@ -12,10 +12,10 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.base import log
-from pknd.library.deleting.kept_drafts import kept_typing
-from pknd.library.deleting.typed import typed_text
+from pknd.library.deleting.kept_drafts import draft_typing_copy
+from pknd.library.deleting.typed_text import recover_typed_text
 from pknd.library.live.page import Page, remaining_text
-from pknd.library.live.point import note_of
+from pknd.library.live.point import read_live_state
 from pknd.library.live.stored import load_drafts
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.social.trust.own_circles import PRIVATE
@@ -36,100 +36,118 @@ from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.records.states import state_of
 
 
-async def keep_words(
+async def save_words_as_note(
     env: Environment,
     publisher: Publisher,
     item: Cid,
     passages: Sequence[str],
-    delete: Callable[[sqlite3.Connection], None],
+    delete_draft: Callable[[sqlite3.Connection], None],
 ) -> Cid | None:
-    """Write the note, and `delete` the draft in the same transaction. Return the note, if there is one."""
-    note, copy, order = await env.store.read(lambda db: _plan(db, env, item, passages))
-    eraser = env.keys.author if order is None else order.author
-    has_moved = order is not None and order.extra.get("ended") == ENDED_MOVED
-    made = await publisher.sign([note] if note is not None and copy is None else [])
+    """Write the note, and `delete_draft` the draft in the same transaction.
+
+    Return the note, if there is one.
+    """
+    note, existing_note, deletion = await env.store.read(lambda db: _plan_note(db, env, item, passages))
+    eraser = env.keys.author if deletion is None else deletion.author
+    has_moved = deletion is not None and deletion.extra.get("ended") == ENDED_MOVED
+    signed_notes = await publisher.sign([note] if note is not None and existing_note is None else [])
 
     def finish(db: sqlite3.Connection) -> None:
-        for one in made:
+        for signed_note in signed_notes:
             note_copy(
-                db, one.record.id, one.draft.fields.handle or b"", one.draft.parsed.title, eraser, has_moved
+                db,
+                signed_note.record.id,
+                signed_note.draft.fields.handle or b"",
+                signed_note.draft.parsed.title,
+                eraser,
+                has_moved,
             )
-        delete(db)
+        delete_draft(db)
         erasure_needed(db)
 
-    await publisher.commit(made, in_transaction=finish)
+    await publisher.commit(signed_notes, in_transaction=finish)
     log.event("draft.erased", item=cid_text(item))
-    return made[0].record.id if made else copy
+    return signed_notes[0].record.id if signed_notes else existing_note
 
 
-def _ending(db: sqlite3.Connection, env: Environment, item: Cid) -> tuple[Record | None, str | None, bool]:
+def _find_deletion(
+    db: sqlite3.Connection, env: Environment, item: Cid
+) -> tuple[Record | None, str | None, bool]:
     """Find the deleting record, the surviving title, and whether the user meant her draft to go."""
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
-    order = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
-    states = [state_of(db, one) for one in (*later_items(db, item), item)]
-    title = next((one.text_merge.title for one in states if one.heads and not one.ended), None)
+    deletion = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
+    states = [state_of(db, candidate) for candidate in (*later_items(db, item), item)]
+    title = next((state.text_merge.title for state in states if state.heads and not state.ended), None)
     # An admin who erases a whole page here means its draft too.
-    is_meant = title is None and order is not None and (order.kind, order.by) == (DROP, env.keys.device)
-    return order, title, is_meant
+    is_intended = (
+        title is None and deletion is not None and (deletion.kind, deletion.by) == (DROP, env.keys.device)
+    )
+    return deletion, title, is_intended
 
 
-def known_start(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -> DraftContent | None:
+def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -> DraftContent | None:
     """Find the text that a draft began with. Release 0.4 kept it only in the tree of a shared draft."""
     if base.content is not None:
         return base.content
-    for start in (one.tree.start for one in load_drafts(db, base.item)):
+    for start in (stored_draft.tree.start for stored_draft in load_drafts(db, base.item)):
         if set(start.versions) == set(base.versions):
             return DraftContent(start.title, tuple(start.tags), start.text)
     # The typing up to this text is kept from its steps.
-    since = note_of(draft).get("since")
+    since = read_live_state(draft).get("since")
     return replace(draft.present, text=since) if isinstance(since, str) else None
 
 
-def rest_id(draft: PrivateDraft) -> str:
+def leftover_draft_id(draft: PrivateDraft) -> str:
     return f"rest{draft.id[-60:]}"
 
 
-def keep_rest(
+def save_leftover_draft(
     db: sqlite3.Connection, env: Environment, item: Cid, draft: PrivateDraft, *, is_mixed: bool
 ) -> None:
     """Make a new draft of all that the note cannot take: files, and a text that only its writer can sort.
 
     Unlike a note, a draft stays out of search, exports and the user's other machines.
     """
-    *_, is_meant = _ending(db, env, item)
-    if is_meant or not (is_mixed or draft_files(db, draft.id)):
+    *_, is_intended = _find_deletion(db, env, item)
+    if is_intended or not (is_mixed or draft_files(db, draft.id)):
         return
-    name = rest_id(draft)
+    leftover_id = leftover_draft_id(draft)
     present, cause = (
         (draft.present, Cause.MIXED) if is_mixed else (DraftContent("Files of a draft"), Cause.FILES)
     )
-    if (old := private_draft(db, name)) is None or not old.stamp:
-        rest = PrivateDraft(name, None, present, env.now(), cause, place="/write", fields={"to": PRIVATE})
-        put_private_draft(db, rest)
-    move_draft_files(db, draft.id, name)
+    if (existing := private_draft(db, leftover_id)) is None or not existing.stamp:
+        leftover = PrivateDraft(
+            leftover_id, None, present, env.now(), cause, place="/write", fields={"to": PRIVATE}
+        )
+        put_private_draft(db, leftover)
+    move_draft_files(db, draft.id, leftover_id)
 
 
-def _plan(
+def _plan_note(
     db: sqlite3.Connection, env: Environment, item: Cid, passages: Sequence[str]
 ) -> tuple[UnsignedVersion | None, Cid | None, Record | None]:
-    order, title, is_meant = _ending(db, env, item)
-    if is_meant or not passages:
-        return None, None, order
-    note = kept_typing(item, title, passages)
-    return note, first_copy(db, note.fields.handle or b"", note.parsed.title), order
+    deletion, title, is_intended = _find_deletion(db, env, item)
+    if is_intended or not passages:
+        return None, None, deletion
+    note = draft_typing_copy(item, title, passages)
+    return note, first_copy(db, note.fields.handle or b"", note.parsed.title), deletion
 
 
-def typed_in_trees(db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]) -> list[str]:
+def recover_unsaved_typing(
+    db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]
+) -> list[str]:
     """Read from the steps of stored trees the user's typing that no tab has saved as text."""
     me, item = env.keys.author, page.state.item
-    remaining = "\n".join(remaining_text(db, env.store.files, one) for one in (*later_items(db, item), item))
+    remaining = "\n".join(
+        remaining_text(db, env.store.files, item_id) for item_id in (*later_items(db, item), item)
+    )
     passages: list[str] = []
-    for draft in (one for one in load_drafts(db, item) if one.number in numbers):
-        published = merge_clocks((page.published, draft.published))
+    for draft in (candidate for candidate in load_drafts(db, item) if candidate.number in numbers):
+        published = merge_clocks((page.published_clock, draft.published))
 
-        def is_wanted(batch: Batch, published: dict[bytes, int] = published) -> bool:
+        def is_own_unpublished(batch: Batch, published: dict[bytes, int] = published) -> bool:
             return batch.author == me and not batch.is_in(published)
 
         for tip in filter(None, (draft.tree.head, draft.tree.find_unmerged_tip())):
-            passages += typed_text(draft.tree, tip, is_wanted, remaining)
+            passages += recover_typed_text(draft.tree, tip, is_own_unpublished, remaining)
     return list(dict.fromkeys(passages))

@@ -16,15 +16,20 @@ from pkn_protocol.records.ids import Cid, cid_text, did_key
 from pkn_protocol.records.model import ENDED_ERASED
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.drafts.listing import STEPS, described, described_tree, unsaved_trees
-from pknd.library.drafts.own_words import keep_rest, keep_words, known_start, rest_id
-from pknd.library.drafts.rebasing import Fate, Rebasing, origin_of
+from pknd.library.drafts.listing import TREE_ID_PREFIX, describe_draft, describe_tree, unsaved_trees
+from pknd.library.drafts.own_words import (
+    find_base_content,
+    leftover_draft_id,
+    save_leftover_draft,
+    save_words_as_note,
+)
+from pknd.library.drafts.rebasing import DraftRebaser, RebaseStatus, copied_from
 from pknd.library.items import Items
-from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page
-from pknd.library.live.point import note_of, point_of, with_note
-from pknd.library.live.service import Live
+from pknd.library.live.page import SUCCESSOR_WAIT_SECONDS, Page, read_page
+from pknd.library.live.point import draft_point_of, read_live_state, with_live_state
+from pknd.library.live.service import LiveEditing
 from pknd.library.live.stored import load_drafts
-from pknd.library.publishing.preconditions import replanning
+from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.storage.environment import Environment
 from pknd.storage.store import private_drafts as stored
@@ -37,281 +42,328 @@ from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
-_ENDED_MS = 10 * 60_000
+_REMEMBER_GONE_MS = 10 * 60_000
 """Time to remember when a page was first found gone. A tab that comes later waits once more."""
 
 
 @value_class
-class Form:
-    """A draft as its editor sent it. It names `versions`, and opened the draft at stamp `seen`."""
+class DraftForm:
+    """A draft as its editor sent it. It names `versions`, and opened the draft at stamp `opened_stamp`."""
 
     draft: PrivateDraft
     versions: tuple[Cid, ...] = ()
-    seen: str = ""
+    opened_stamp: str = ""
 
 
 @value_class
-class Outcome:
-    """A draft that was brought up to its page. `start` is the start of the text as it was sent."""
+class RebasedDraft:
+    """A draft that was brought up to its page. `original_base` is the start of the text as it was sent."""
 
     draft: PrivateDraft
-    fate: Fate = Fate.STANDS
-    is_spent: bool = False
-    start: Base | None = None
+    status: RebaseStatus = RebaseStatus.STANDS
+    is_redundant: bool = False
+    original_base: Base | None = None
     page: Page | None = None
 
 
 class Drafts:
-    def __init__(self, env: Environment, publisher: Publisher, items: Items, live: Live) -> None:
+    def __init__(self, env: Environment, publisher: Publisher, items: Items, live: LiveEditing) -> None:
         self._env, self._publisher, self._items, self._live = env, publisher, items, live
-        self.turn = asyncio.Lock()
+        self.lock = asyncio.Lock()
         """Held from reading a draft to writing it."""
-        self.items: set[str] = set()
+        self.drafted_items: set[str] = set()
         """The items with unpublished changes. Each view of a page asks, so they are kept in memory."""
-        self._ended_at: dict[Cid, int] = {}
+        self._gone_since: dict[Cid, int] = {}
 
-    async def base_of(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> Base:
+    async def build_base(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> Base:
         """Describe the text that an editor opens."""
 
-        def level(db: sqlite3.Connection) -> int:
+        def read_level(db: sqlite3.Connection) -> int:
             if not all(time_of(db, cid) for cid in versions):
                 return 0
             state = state_of(db, item)
             # A stand-in that has outlasted the drop lacks the erased words.
             return state.level if is_level_proven(db, state) else shown_level(db, state)
 
-        return Base(item, versions, await self._env.store.read(level), content)
+        return Base(item, versions, await self._env.store.read(read_level), content)
 
-    async def check(self, form: Form) -> Outcome:
+    async def rebase_form(self, form: DraftForm) -> RebasedDraft:
         """Bring a form's draft up to its page, and store nothing."""
-        return await self._env.store.read(partial(self._check, form=form))
+        return await self._env.store.read(partial(self._rebase_form, form=form))
 
-    async def settled(self, form: Form) -> Outcome:
+    async def rebase_when_ready(self, form: DraftForm) -> RebasedDraft:
         """Check a form, and wait a little for a text or a successor that is on its way."""
-        outcomes: list[Outcome] = []
+        results: list[RebasedDraft] = []
 
         async def has_arrived() -> bool:
-            outcomes[:] = [await self.check(form)]
-            return outcomes[0].fate is not Fate.WAITS
+            results[:] = [await self.rebase_form(form)]
+            return results[0].status is not RebaseStatus.WAITS
 
         await self._env.store.changes.until(
-            has_arrived, Topic.COMMITS, seconds=ARRIVAL_SECONDS + 1, gather=0.2
+            has_arrived, Topic.COMMITS, seconds=SUCCESSOR_WAIT_SECONDS + 1, gather=0.2
         )
-        return outcomes[0]
+        return results[0]
 
-    def _check(self, db: sqlite3.Connection, form: Form) -> Outcome:
-        draft, is_cleaned = _with_clock(db, form.draft), False
-        if (old := stored.private_draft(db, draft.id)) is not None:
-            tab, writer = draft.stamp.partition(".")[0], old.stamp.partition(".")[0]
-            if is_cleaned := writer == Cause.CLEANED and old.stamp != form.seen:
+    def _rebase_form(self, db: sqlite3.Connection, form: DraftForm) -> RebasedDraft:
+        draft, is_cleaned = _add_legacy_clock(db, form.draft), False
+        if (saved := stored.private_draft(db, draft.id)) is not None:
+            tab, saving_tab = draft.stamp.partition(".")[0], saved.stamp.partition(".")[0]
+            if is_cleaned := saving_tab == Cause.CLEANED and saved.stamp != form.opened_stamp:
                 present = erase_as_in_saved(
-                    draft.base.content if draft.base else None, draft.present, old.present
+                    draft.base.content if draft.base else None, draft.present, saved.present
                 )
-                draft = replace(draft, present=present, fields={**draft.fields, "live": ""}, stamp=old.stamp)
-            if is_cleaned or writer == tab or old.stamp == form.seen:
-                draft = replace(draft, cause=old.cause, late=old.late)
+                draft = replace(
+                    draft, present=present, fields={**draft.fields, "live": ""}, stamp=saved.stamp
+                )
+            if is_cleaned or saving_tab == tab or saved.stamp == form.opened_stamp:
+                draft = replace(draft, cause=saved.cause, late=saved.late)
             else:
                 # Another tab has gone on with this draft, so both texts are kept.
                 draft = replace(draft, id=tab)
-        outcome = self.outcome(db, draft, form.versions)
-        return replace(outcome, fate=Fate.MERGED) if is_cleaned and outcome.fate is Fate.STANDS else outcome
+        rebased = self.rebase(db, draft, form.versions)
+        return (
+            replace(rebased, status=RebaseStatus.MERGED)
+            if is_cleaned and rebased.status is RebaseStatus.STANDS
+            else rebased
+        )
 
-    def outcome(self, db: sqlite3.Connection, draft: PrivateDraft, versions: tuple[Cid, ...] = ()) -> Outcome:
+    def rebase(
+        self, db: sqlite3.Connection, draft: PrivateDraft, versions: tuple[Cid, ...] = ()
+    ) -> RebasedDraft:
         if (base := draft.base) is None:
-            fate = Fate.STANDS
-            if (origin := origin_of(draft)) is not None:
-                copied = Rebasing(db, self._env.store.files, origin.item, self._env.keys.author)
-                draft, fate = copied.copy_brought_up(draft, origin)
-            return Outcome(draft, fate, is_spent=not draft.present.full_text.strip())
-        rebasing = Rebasing(db, self._env.store.files, base.item, self._env.keys.author)
-        start, page = rebasing.started(draft, base, versions or base.versions), rebasing.page
-        draft, fate = rebasing.brought_up(replace(draft, base=start), start)
-        if fate is Fate.ENDED and page.state.ended != ENDED_ERASED:
+            status = RebaseStatus.STANDS
+            if (origin := copied_from(draft)) is not None:
+                origin_rebaser = DraftRebaser(db, self._env.store.files, origin.item, self._env.keys.author)
+                draft, status = origin_rebaser.rebase_copy(draft, origin)
+            return RebasedDraft(draft, status, is_redundant=not draft.present.full_text.strip())
+        rebaser = DraftRebaser(db, self._env.store.files, base.item, self._env.keys.author)
+        start, page = rebaser.find_base(draft, base, versions or base.versions), rebaser.page
+        draft, status = rebaser.rebase(replace(draft, base=start), start)
+        if status is RebaseStatus.ENDED and page.state.ended != ENDED_ERASED:
             # The page's successor may be on its way.
-            since = self._ended_since(base.item)
-            fate = Fate.WAITS if self._env.now() < since + ARRIVAL_SECONDS * 1000 else fate
-        return Outcome(draft, fate, rebasing.is_spent(draft), start, page)
+            gone_since = self._first_found_gone(base.item)
+            status = (
+                RebaseStatus.WAITS if self._env.now() < gone_since + SUCCESSOR_WAIT_SECONDS * 1000 else status
+            )
+        return RebasedDraft(draft, status, rebaser.is_redundant(draft), start, page)
 
-    def _ended_since(self, item: Cid) -> int:
+    def _first_found_gone(self, item: Cid) -> int:
         now = self._env.now()
         # Several reading threads come here.
-        for one, since in self._ended_at.copy().items():
-            if since + _ENDED_MS < now:
-                self._ended_at.pop(one, None)
-        return self._ended_at.setdefault(item, now)
+        for ended_item, since in self._gone_since.copy().items():
+            if since + _REMEMBER_GONE_MS < now:
+                self._gone_since.pop(ended_item, None)
+        return self._gone_since.setdefault(item, now)
 
     async def save(
-        self, form: Form, names: Collection[str] = (), files: Mapping[DraftFile, bytes] | None = None
-    ) -> Outcome:
-        """Store a form's draft with the files of these `names`. `files` has those that are new."""
+        self,
+        form: DraftForm,
+        file_names: Collection[str] = (),
+        new_files: Mapping[DraftFile, bytes] | None = None,
+    ) -> RebasedDraft:
+        """Store a form's draft with the files of these `file_names`. `new_files` has those that are new."""
 
         def write(db: sqlite3.Connection) -> None:
-            draft, old = outcome.draft, stored.private_draft(db, outcome.draft.id)
-            if old is None or not _is_before(draft.stamp, old.stamp):
-                self.put(db, outcome)
-                stored.keep_draft_files(db, draft.id, names)
-                for file, data in (files or {}).items():
+            draft, old = rebased.draft, stored.private_draft(db, rebased.draft.id)
+            if old is None or not _is_superseded(draft.stamp, old.stamp):
+                self.store_draft(db, rebased)
+                stored.keep_draft_files(db, draft.id, file_names)
+                for file, data in (new_files or {}).items():
                     stored.put_draft_file(db, draft.id, file.name, data, is_chosen=file.is_chosen)
 
-        async with self.turn:
-            outcome = await self.check(form)
-            if outcome.fate is not Fate.ENDED:
+        async with self.lock:
+            rebased = await self.rebase_form(form)
+            if rebased.status is not RebaseStatus.ENDED:
                 await self._env.store.write(write)
-            if outcome.is_spent and not names:
+            if rebased.is_redundant and not file_names:
                 self._env.store.changes.tell(Topic.DRAFTS)
-            elif outcome.draft.base is not None:
-                self.items.add(cid_text(outcome.draft.base.item))
-        return outcome
+            elif rebased.draft.base is not None:
+                self.drafted_items.add(cid_text(rebased.draft.base.item))
+        return rebased
 
-    def put(self, db: sqlite3.Connection, outcome: Outcome) -> None:
-        stored.put_private_draft(db, outcome.draft)
-        if outcome.fate is Fate.MERGED:
-            self._release(db, outcome)
+    def store_draft(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
+        stored.put_private_draft(db, rebased.draft)
+        if rebased.status is RebaseStatus.MERGED:
+            self._release_trees(db, rebased)
             erasure_needed(db)
 
-    def _release(self, db: sqlite3.Connection, outcome: Outcome) -> None:
+    def _release_trees(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
         """Let the trees go that have no batch of the user beyond a draft's."""
-        if outcome.start is not None:
-            note_published(db, outcome.start.item, point_of(outcome.draft).own(self._env.keys.author))
+        if rebased.original_base is not None:
+            note_published(
+                db, rebased.original_base.item, draft_point_of(rebased.draft).own_clock(self._env.keys.author)
+            )
 
-    def _delete(self, db: sqlite3.Connection, outcome: Outcome) -> None:
-        self._release(db, outcome)
-        stored.delete_private_draft(db, outcome.draft.id)
-        if outcome.draft.cause is Cause.MIXED:
+    def _delete(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
+        self._release_trees(db, rebased)
+        stored.delete_private_draft(db, rebased.draft.id)
+        if rebased.draft.cause is Cause.MIXED:
             erasure_needed(db)
 
-    async def end(self, outcome: Outcome) -> None:
+    async def delete(self, rebased: RebasedDraft) -> None:
         """Delete a draft that was published or discarded, and take back the late versions behind it."""
-        async with self.turn:
-            await self.remove(outcome)
+        async with self.lock:
+            await self.delete_while_locked(rebased)
 
-    async def remove(self, outcome: Outcome) -> None:
-        draft = outcome.draft
+    async def delete_while_locked(self, rebased: RebasedDraft) -> None:
+        draft = rebased.draft
         if draft.late and draft.base is not None:
-            await replanning(partial(self._items.erasing.take_back, draft.base.item, draft.late))
-        await self._env.store.write(partial(self._delete, outcome=outcome))
+            await retry_on_conflict(
+                partial(self._items.erasing.withdraw_late_versions, draft.base.item, draft.late)
+            )
+        await self._env.store.write(partial(self._delete, rebased=rebased))
         if draft.base is not None:
-            await self.recount(draft.base.item)
+            await self.update_drafted_items(draft.base.item)
 
-    async def recount(self, item: Cid) -> None:
-        has_any = await self._env.store.read(lambda db: bool(self._open(db, item) or self._trees(db, item)))
-        (self.items.add if has_any else self.items.discard)(cid_text(item))
+    async def update_drafted_items(self, item: Cid) -> None:
+        has_any = await self._env.store.read(
+            lambda db: bool(self._pending_drafts(db, item) or self._describe_unsaved_trees(db, item))
+        )
+        (self.drafted_items.add if has_any else self.drafted_items.discard)(cid_text(item))
 
-    async def keep_own_words(self, outcome: Outcome, item: Cid) -> Cid | None:
+    async def keep_own_words(self, rebased: RebasedDraft, item: Cid) -> Cid | None:
         """End a draft whose page is gone. Return the private note with the user's words, if she had any."""
-        draft, base = outcome.draft, outcome.start
-        start = await self._env.store.read(lambda db: known_start(db, draft, base) if base else None)
+        draft, base = rebased.draft, rebased.original_base
+        start = await self._env.store.read(lambda db: find_base_content(db, draft, base) if base else None)
         passages: list[str] = []
-        if start is not None and not outcome.is_spent:
+        if start is not None and not rebased.is_redundant:
             passages = await asyncio.to_thread(find_added_passages, start, draft.present)
 
         def delete(db: sqlite3.Connection) -> None:
-            keep_rest(db, self._env, item, draft, is_mixed=start is None and not outcome.is_spent)
+            save_leftover_draft(
+                db, self._env, item, draft, is_mixed=start is None and not rebased.is_redundant
+            )
             if base is not None and base.content is not None:
-                self._release(db, outcome)
+                self._release_trees(db, rebased)
             stored.delete_private_draft(db, draft.id)
 
-        self.items.discard(cid_text(item))
-        return await keep_words(self._env, self._publisher, item, passages, delete)
+        self.drafted_items.discard(cid_text(item))
+        return await save_words_as_note(self._env, self._publisher, item, passages, delete)
 
-    async def rest_of(self, draft: PrivateDraft) -> PrivateDraft | None:
+    async def find_leftover(self, draft: PrivateDraft) -> PrivateDraft | None:
         """Find the new draft that `keep_own_words` has left of one."""
-        return await self._env.store.read(lambda db: stored.private_draft(db, rest_id(draft)))
+        return await self._env.store.read(lambda db: stored.private_draft(db, leftover_draft_id(draft)))
 
-    async def discard(self, name: str, form: Form | None = None) -> Draft:
+    async def discard(self, name: str, form: DraftForm | None = None) -> Draft:
         """Discard a draft. `form` is its open editor, which may have more typing than was saved."""
         store, view = self._env.store, self._publisher.people
 
-        def find(db: sqlite3.Connection) -> tuple[Outcome | None, Draft]:
+        def find(db: sqlite3.Connection) -> tuple[RebasedDraft | None, Draft]:
             draft = stored.private_draft(db, name)
-            if found := self._check(db, form) if form else draft and self.outcome(db, draft):
-                return found, described(db, found.draft, found.page, view)
-            if tree := next((one for one in self._trees(db, None) if one.id == name), None):
+            if found_draft := self._rebase_form(db, form) if form else draft and self.rebase(db, draft):
+                return found_draft, describe_draft(db, found_draft.draft, found_draft.page, view)
+            if tree := next(
+                (candidate for candidate in self._describe_unsaved_trees(db, None) if candidate.id == name),
+                None,
+            ):
                 return None, tree
             raise DomainError(ErrorCode.NO_SUCH_ITEM, f"no draft matches {name!r}")
 
-        outcome, shape = await store.read(find)
-        if outcome is None:
-            number = int(name.removeprefix(STEPS))
+        rebased, description = await store.read(find)
+        if rebased is None:
+            number = int(name.removeprefix(TREE_ID_PREFIX))
             for row in await store.read(draft_rows):
                 if row.number == number:
-                    await self._live.colleagues.discard(row.item, row.own)
+                    await self._live.colleagues.record_discarded(row.item, row.own)
             await store.write(lambda db: delete_drafts(db, [number]))
-            self.items.discard(shape.item or "")
+            self.drafted_items.discard(description.item or "")
             store.changes.tell(Topic.DRAFTS)
-        elif form is None and self._live.shows(point_of(outcome.draft).clock):
+        elif form is None and self._live.has_open_edits(draft_point_of(rebased.draft).clock):
             raise DomainError(ErrorCode.CONFLICT, "this draft is open in an editor", "discard it there")
         else:
-            if outcome.start is not None:
-                own = point_of(outcome.draft).own(self._env.keys.author)
-                await self._live.colleagues.discard(outcome.start.item, own)
-            await self.end(outcome)
-        return shape
+            if rebased.original_base is not None:
+                own_clock = draft_point_of(rebased.draft).own_clock(self._env.keys.author)
+                await self._live.colleagues.record_discarded(rebased.original_base.item, own_clock)
+            await self.delete(rebased)
+        return description
 
-    async def listed(self) -> DraftList:
+    async def list_all(self) -> DraftList:
         def read(db: sqlite3.Connection) -> list[Draft]:
             view = self._publisher.people
-            texts = [described(db, one.draft, one.page, view) for one in self._open(db, None)]
-            return sorted((*texts, *self._trees(db, None)), key=lambda one: -one.time)
+            texts = [
+                describe_draft(db, rebased.draft, rebased.page, view)
+                for rebased in self._pending_drafts(db, None)
+            ]
+            return sorted((*texts, *self._describe_unsaved_trees(db, None)), key=lambda draft: -draft.time)
 
         return DraftList(tuple(await self._env.store.read(read)))
 
-    async def of(self, item: Cid | None) -> list[tuple[PrivateDraft, Draft]]:
+    async def list_for_editor(self, item: Cid | None) -> list[tuple[PrivateDraft, Draft]]:
         """List the drafts that an item's editor can open, newest first. For None, those of new texts."""
 
         def read(db: sqlite3.Connection) -> list[tuple[PrivateDraft, Draft]]:
-            found = [one for one in self._open(db, item) if item is not None or one.draft.base is None]
+            pending = [
+                rebased
+                for rebased in self._pending_drafts(db, item)
+                if item is not None or rebased.draft.base is None
+            ]
             view = self._publisher.people
-            return [(_resumable(db, one.draft), described(db, one.draft, one.page, view)) for one in found]
+            return [
+                (
+                    _prepare_for_resuming(db, rebased.draft),
+                    describe_draft(db, rebased.draft, rebased.page, view),
+                )
+                for rebased in pending
+            ]
 
         return await self._env.store.read(read)
 
-    async def files(self, draft: str) -> Sequence[DraftFile]:
-        return await self._env.store.read(lambda db: stored.draft_files(db, draft))
+    async def list_files(self, draft_id: str) -> Sequence[DraftFile]:
+        return await self._env.store.read(lambda db: stored.draft_files(db, draft_id))
 
-    async def file(self, draft: str, name: str) -> bytes | None:
-        return await self._env.store.read(lambda db: stored.read_draft_file(db, draft, name))
+    async def read_file(self, draft_id: str, name: str) -> bytes | None:
+        return await self._env.store.read(lambda db: stored.read_draft_file(db, draft_id, name))
 
-    async def note_early_file(self, file: Cid, item: Cid) -> None:
+    async def record_early_file(self, file: Cid, item: Cid) -> None:
         await self._env.store.write(lambda db: stored.put_early_file(db, file, item))
 
-    def _open(self, db: sqlite3.Connection, item: Cid | None) -> list[Outcome]:
-        found = (self.outcome(db, one) for one in stored.private_drafts(db, item))
-        return [one for one in found if not one.is_spent or stored.draft_files(db, one.draft.id)]
-
-    def _trees(self, db: sqlite3.Connection, item: Cid | None) -> list[Draft]:
-        items, env = {row.item for row in draft_rows(db, item)}, self._env
-        pages = (read_page(db, env.store.files, one, env.keys.author) for one in items)
+    def _pending_drafts(self, db: sqlite3.Connection, item: Cid | None) -> list[RebasedDraft]:
+        all_drafts = (self.rebase(db, draft) for draft in stored.private_drafts(db, item))
         return [
-            described_tree(row, page, self._publisher.people)
+            rebased
+            for rebased in all_drafts
+            if not rebased.is_redundant or stored.draft_files(db, rebased.draft.id)
+        ]
+
+    def _describe_unsaved_trees(self, db: sqlite3.Connection, item: Cid | None) -> list[Draft]:
+        items, env = {row.item for row in draft_rows(db, item)}, self._env
+        pages = (read_page(db, env.store.files, page_id, env.keys.author) for page_id in items)
+        return [
+            describe_tree(row, page, self._publisher.people)
             for page in pages
             for row in unsaved_trees(db, page)
-            if not self._live.shows(row.clock)
+            if not self._live.has_open_edits(row.clock)
         ]
 
 
-def _is_before(stamp: str, other: str) -> bool:
+def _is_superseded(stamp: str, other: str) -> bool:
     """Tell whether a tab's save was overtaken by a later one."""
-    (tab, _, number), (other_tab, _, later) = stamp.partition("."), other.partition(".")
-    return tab == other_tab and (len(number), number) < (len(later), later)
+    (tab, _, number), (other_tab, _, other_number) = stamp.partition("."), other.partition(".")
+    return tab == other_tab and (len(number), number) < (len(other_number), other_number)
 
 
-def _with_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
+def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
     """Complete the note of an editor of release 0.4, which only counted the batches."""
-    match note := note_of(draft):
+    match note := read_live_state(draft):
         case {"key": str(key), "count": int(count)} if draft.base is not None and "clock" not in note:
-            for tree in (one.tree for one in load_drafts(db, draft.base.item) if one.tree.key.hex() == key):
+            for tree in (
+                stored_draft.tree
+                for stored_draft in load_drafts(db, draft.base.item)
+                if stored_draft.tree.key.hex() == key
+            ):
                 clock = {tab.hex(): seq for tab, seq in clock_of(tree.batches(tree.line[:count])).items()}
                 authors = {tab.hex(): did_key(author) for tab, author in tree.authors.items()}
-                draft = with_note(draft, clock=clock, authors=authors)
+                draft = with_live_state(draft, clock=clock, authors=authors)
     return draft
 
 
-def _resumable(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
+def _prepare_for_resuming(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
     """Tell the editor whether the draft's steps are still there."""
-    point, rows = point_of(draft), draft_rows(db, draft.base.item) if draft.base else []
+    point, rows = draft_point_of(draft), draft_rows(db, draft.base.item) if draft.base else []
     if not point.is_ahead:
-        draft = with_note(draft, since=draft.present.text)
+        draft = with_live_state(draft, since=draft.present.text)
     return (
-        draft if any(point.clock.keys() & row.clock.keys() for row in rows) else with_note(draft, gone=True)
+        draft
+        if any(point.clock.keys() & row.clock.keys() for row in rows)
+        else with_live_state(draft, gone=True)
     )

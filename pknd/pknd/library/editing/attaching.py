@@ -25,20 +25,30 @@ from pknd.base.services import Upload
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
-from pknd.library.editing.stranded_files import ids_in, relink_drafts, stranded_files, with_copies
-from pknd.library.links.targets import local_hrefs, named_item
-from pknd.library.publishing.attachments import MARKUP
-from pknd.library.publishing.preconditions import goes_on
+from pknd.library.editing.stranded_files import (
+    find_stranded_files,
+    link_to_copies,
+    linked_ids_in,
+    relink_drafts,
+)
+from pknd.library.links.targets import item_id_in_link, local_hrefs
+from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.publishing.uploads import embedded_names, name_on_disk, names_in, with_ids
+from pknd.library.publishing.uploads import (
+    embedded_names,
+    linked_file_names,
+    replace_names_with_ids,
+    safe_file_name,
+)
 from pknd.library.publishing.web_pages import WebPage
 from pknd.library.references import find_item, find_record, find_with_state
-from pknd.library.remarks.seen_readers import check_readers
+from pknd.library.remarks.seen_readers import check_readers_unchanged
 from pknd.library.remarks.service import audience_of_remark
-from pknd.library.sources.publish import Unchanged, prepare
-from pknd.library.versions.item_text import ItemText, merged_text, text_of
-from pknd.library.versions.shown_text import fetch_current
-from pknd.library.versions.suggestions import Suggested
+from pknd.library.sources.publish import UnchangedItem, prepare_publication
+from pknd.library.versions.item_text import ItemText, merge_version_texts, merged_text
+from pknd.library.versions.shown_text import fetch_current_text
+from pknd.library.versions.suggestions import StoredSuggestion
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -48,18 +58,18 @@ from pknd.storage.store.records.lookup import StoredRecord, get, versions
 from pknd.storage.store.sources.source_files import source_at
 
 _FETCH_SECONDS = 30.0
-_FILES_FOLLOW_MS = 30_000
+_LATE_FILES_WAIT_MS = 30_000
 """How long to wait for files that are sent after their text, before treating a link as broken."""
-_FRIENDS_BYTES = 2 * MAX_COPIED_BYTES
+_MAX_SUGGESTED_FILES_BYTES = 2 * MAX_COPIED_BYTES
 
 
 @value_class
-class WithFiles:
+class EditWithFiles:
     """Edit request together with the new attachments that its text links to."""
 
     request: EditRequest
     uploads: tuple[Upload, ...] = ()
-    notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
     on_published: Callable[[], Awaitable[None]] | None = None
 
     async def publish_files(self) -> None:
@@ -70,7 +80,7 @@ class WithFiles:
             await self.on_published()
 
 
-class Attaching:
+class AttachmentService:
     """Service that turns uploaded or linked files into attachments."""
 
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
@@ -79,82 +89,110 @@ class Attaching:
         self._publisher = publisher
         self._contents = contents
 
-    async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
+    async def prepare_upload(self, request: PublishRequest, item: str | None = None) -> Upload:
         """Prepare a file as a signed attachment, without storing it yet."""
         publisher, view = self._publisher, self._publisher.people
-        page = [goes_on((await self._store.read(partial(find_with_state, typed=item)))[1])] if item else []
+        preconditions = (
+            [not_ended_or_erased((await self._store.read(partial(find_with_state, ref=item)))[1])]
+            if item
+            else []
+        )
         if request.audience is None and item is not None:
             # If another person's item has a secret list of readers, only that person gets the file.
-            audience = await self._store.read(partial(self._audience, item=item))
+            audience = await self._store.read(partial(self._upload_audience, item=item))
         else:
             audience = find_audience(view, request.audience or PRIVATE)
         request = replace(request, audience=audience, copy=True)
-        ready = await asyncio.to_thread(
-            prepare, self._store, publisher, request, WebPage(), default=PRIVATE, is_attached=True
+        prepared = await asyncio.to_thread(
+            prepare_publication,
+            self._store,
+            publisher,
+            request,
+            WebPage(),
+            default_audience=PRIVATE,
+            is_attached=True,
         )
-        if isinstance(ready, Unchanged):
+        if isinstance(prepared, UnchangedItem):
             raise TypeError("a copy always begins its own history")
-        _, made = ready
-        parsed = made.draft.parsed
-        warnings = tuple(f'"{parsed.name}": {said}' for said in parsed.warnings if audience != PRIVATE)
-        return Upload(cid_text(made.record.id), _size(made.record), publisher.defer(made, *page), warnings)
+        _, signed_draft = prepared
+        parsed = signed_draft.draft.parsed
+        warnings = tuple(f'"{parsed.name}": {warning}' for warning in parsed.warnings if audience != PRIVATE)
+        return Upload(
+            cid_text(signed_draft.record.id),
+            _payload_size(signed_draft.record),
+            publisher.defer(signed_draft, *preconditions),
+            warnings,
+        )
 
-    def _audience(self, db: sqlite3.Connection, item: str) -> str:
-        held, view = find_item(db, item), self._publisher.people
-        check_readers(db, view, held.record.item_id, [item])
-        return audience_of_remark(db, held, view)
+    def _upload_audience(self, db: sqlite3.Connection, item: str) -> str:
+        version, view = find_item(db, item), self._publisher.people
+        check_readers_unchanged(db, view, version.record.item_id, [item])
+        return audience_of_remark(db, version, view)
 
-    async def shows_files(self, request: EditRequest) -> bool:
+    async def may_embed_files(self, request: EditRequest) -> bool:
         """Tell, without reading the store, whether an edited text might embed a file such as a picture."""
         return request.path is not None or bool(await asyncio.to_thread(embedded_names, request.text or ""))
 
-    async def from_disk(self, held: StoredRecord, request: EditRequest) -> WithFiles:
+    async def attach_from_disk(self, version: StoredRecord, request: EditRequest) -> EditWithFiles:
         """Attach the local files that an edit newly embeds, as with `![](plot.png)`.
 
         Relative paths start at the folder `request.files_in`.
         """
-        folder, body = request.files_in, held.record.body
+        folder, body = request.files_in, version.record.body
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
-            return WithFiles(request)
+            return EditWithFiles(request)
         text = await _markdown_of(request)
-        if not (files := await asyncio.to_thread(lambda: dict(_files_shown(text, Path(folder))))):
-            return WithFiles(request)
+        if not (files := await asyncio.to_thread(lambda: dict(_find_embedded_files(text, Path(folder))))):
+            return EditWithFiles(request)
         # A colleague could write the path of any file into a page. So only the user's new links count.
-        await fetch_current(self._store, self._contents, held.record.item_id, _FETCH_SECONDS)
-        old = await self._store.read(partial(self._names_before, held=held))
-        if old is None:
-            return WithFiles(request, notes=("no file is attached: the current text is too long or missing",))
-        items, uploads, notes = {}, [], []
+        await fetch_current_text(self._store, self._contents, version.record.item_id, _FETCH_SECONDS)
+        old_names = await self._store.read(partial(self._linked_file_names, version=version))
+        if old_names is None:
+            return EditWithFiles(
+                request, warnings=("no file is attached: the current text is too long or missing",)
+            )
+        ids_by_name, uploads, notes = {}, [], []
         for name, path in files.items():
-            if name in old:
+            if name in old_names:
                 continue
             if path is None:
                 notes.append(f'"{name}" is not attached: there is no such file in {folder}')
             elif source := await self._store.read(partial(source_at, path=path)):
-                items[name] = cid_text(source.item)
+                ids_by_name[name] = cid_text(source.item)
             else:
-                upload = await self.upload(PublishRequest(path=str(path)), cid_text(held.record.id))
-                same = await self._store.read(partial(self._same, held=held, path=path, size=upload.size))
-                items[name] = same or upload.item
-                if same is None:
+                upload = await self.prepare_upload(
+                    PublishRequest(path=str(path)), cid_text(version.record.id)
+                )
+                existing_id = await self._store.read(
+                    partial(self._find_same_attachment, version=version, path=path, size=upload.size)
+                )
+                ids_by_name[name] = existing_id or upload.item
+                if existing_id is None:
                     uploads.append(upload)
                     notes.append(f'"{name}" is attached, for the same readers')
                     notes += upload.warnings
-        if items:
-            request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text, items))
-        return WithFiles(request, tuple(uploads), tuple(notes))
+        if ids_by_name:
+            request = replace(
+                request, path=None, text=await asyncio.to_thread(replace_names_with_ids, text, ids_by_name)
+            )
+        return EditWithFiles(request, tuple(uploads), tuple(notes))
 
-    async def from_draft(self, ref: str, change: WithFiles) -> WithFiles:
+    async def attach_from_draft(self, ref: str, change: EditWithFiles) -> EditWithFiles:
         """Give a moved page's readers the files that the user attached before she heard of the move."""
         request, store = change.request, self._store
         if request.path is None and "pkn:" not in (request.text or ""):
             return change
         page = await store.read(lambda db: find_record(db, ref).record.item_id)
-        if not (files := await store.read(partial(stranded_files, page=page, me=self._publisher.people.me))):
+        if not (
+            files := await store.read(partial(find_stranded_files, page=page, me=self._publisher.people.me))
+        ):
             return change
         text = await _markdown_of(request)
-        shown = await asyncio.to_thread(lambda: ids_in(without_comments(text, "text/markdown")))
-        uploads = {file: await self._copy(cid_text(files[file].item), ref) for file in files.keys() & shown}
+        linked_files = await asyncio.to_thread(lambda: linked_ids_in(without_comments(text, "text/markdown")))
+        uploads = {
+            file: await self._copy_attachment(cid_text(files[file].item), ref)
+            for file in files.keys() & linked_files
+        }
         if not (copies := {file: parse_cid(upload.item) for file, upload in uploads.items()}):
             return change
 
@@ -162,74 +200,95 @@ class Attaching:
             await store.write(partial(relink_drafts, page=page, copies=copies))
             store.changes.tell(Topic.DRAFTS)
 
-        request = replace(request, path=None, text=with_copies(text, copies))
-        return WithFiles(request, (*change.uploads, *uploads.values()), change.notes, relink)
+        request = replace(request, path=None, text=link_to_copies(text, copies))
+        return EditWithFiles(request, (*change.uploads, *uploads.values()), change.warnings, relink)
 
-    async def from_friend(
-        self, suggested: Suggested, before: ItemText, request: EditRequest, *, waits: bool
-    ) -> WithFiles:
+    async def attach_from_friend(
+        self, suggested: StoredSuggestion, before: ItemText, request: EditRequest, *, is_automatic: bool
+    ) -> EditWithFiles:
         """Copy the files attached to a friend's suggested edit, so that all the item's readers get them.
 
         Raises DomainError if a file has not arrived, or if the files are too large together.
         """
         text, only_me = request.text or "", circle_of_one(self._publisher.people.me)
         if (suggestion := suggested.record).audience != only_me:
-            return WithFiles(request)
-        named, shown = await asyncio.to_thread(lambda: (names_in(text), embedded_names(text)))
-        came = await self._store.read(partial(get, cid=suggestion.id))
-        is_fresh = came is not None and abs(self._now() - came.received) < _FILES_FOLLOW_MS
+            return EditWithFiles(request)
+        linked_names, embedded = await asyncio.to_thread(
+            lambda: (linked_file_names(text), embedded_names(text))
+        )
+        stored_suggestion = await self._store.read(partial(get, cid=suggestion.id))
+        is_fresh = (
+            stored_suggestion is not None
+            and abs(self._now() - stored_suggestion.received) < _LATE_FILES_WAIT_MS
+        )
         files: dict[str, Record] = {}
         notes: tuple[str, ...] = ()
-        for name in named:
-            if name not in suggested.patch.diff or name in before.text or (cid := named_item(name)) is None:
+        for name in linked_names:
+            if (
+                name not in suggested.patch.diff
+                or name in before.text
+                or (cid := item_id_in_link(name)) is None
+            ):
                 continue
-            if (held := await self._store.read(partial(get, cid=cid))) is not None:
-                file = held.record
+            if (stored := await self._store.read(partial(get, cid=cid))) is not None:
+                file = stored.record
                 if (file.author, file.audience) == (
                     suggestion.author,
                     only_me,
                 ) and ATTACHED_FIELD in file.extra:
                     files[name] = file
-            elif name in shown or (waits and is_fresh):
-                if waits:
+            elif name in embedded or (is_automatic and is_fresh):
+                if is_automatic:
                     raise DomainError(ErrorCode.UNREACHABLE, "a file of this change has not arrived")
                 notes = ("it shows a page or file that you do not have, so other readers may miss it too",)
-        sizes = {file.id: _size(file) for file in files.values()}
+        sizes = {file.id: _payload_size(file) for file in files.values()}
         # All copies are in memory until the text is written.
-        if sum(sizes.values()) > _FRIENDS_BYTES:
+        if sum(sizes.values()) > _MAX_SUGGESTED_FILES_BYTES:
             raise DomainError(
                 ErrorCode.TOO_LARGE,
                 "the files of this change are too large together",
                 "ask for fewer at once",
             )
-        uploads = {cid: await self._copy(cid_text(cid), cid_text(before.ids[0])) for cid in sizes}
+        uploads = {cid: await self._copy_attachment(cid_text(cid), cid_text(before.ids[0])) for cid in sizes}
         text = await asyncio.to_thread(
-            with_ids, text, {name: uploads[one.id].item for name, one in files.items()}
+            replace_names_with_ids,
+            text,
+            {name: uploads[attachment.id].item for name, attachment in files.items()},
         )
-        return WithFiles(replace(request, text=text), tuple(uploads.values()), notes)
+        return EditWithFiles(replace(request, text=text), tuple(uploads.values()), notes)
 
-    async def _copy(self, file: str, item: str) -> Upload:
+    async def _copy_attachment(self, file: str, item: str) -> Upload:
         content = await self._contents.payload(file, timeout_s=_FETCH_SECONDS)
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
-            path = Path(folder, name_on_disk(content.name or ""))
+            path = Path(folder, safe_file_name(content.name or ""))
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
-            return await self.upload(PublishRequest(path=str(path), widen=True), item)
+            return await self.prepare_upload(PublishRequest(path=str(path), widen=True), item)
 
-    def _names_before(self, db: sqlite3.Connection, held: StoredRecord) -> set[str] | None:
+    def _linked_file_names(self, db: sqlite3.Connection, version: StoredRecord) -> set[str] | None:
         """Collect the names of the files that any version of an item links to."""
         files = self._store.files
-        if (now := merged_text(db, files, held) or text_of(db, files, [held])) is None:
+        if (current := merged_text(db, files, version) or merge_version_texts(db, files, [version])) is None:
             return None
-        texts = chain([now], (text_of(db, files, [one]) for one in versions(db, held.record.item_id)))
-        return {name for one in texts if one is not None for name in names_in(one.text)}
+        texts = chain(
+            [current],
+            (
+                merge_version_texts(db, files, [old_version])
+                for old_version in versions(db, version.record.item_id)
+            ),
+        )
+        return {
+            name for item_text in texts if item_text is not None for name in linked_file_names(item_text.text)
+        }
 
-    def _same(self, db: sqlite3.Connection, held: StoredRecord, path: Path, size: int) -> str | None:
+    def _find_same_attachment(
+        self, db: sqlite3.Connection, version: StoredRecord, path: Path, size: int
+    ) -> str | None:
         """Find the attachment that an earlier edit made from this file, if the file is unchanged."""
         status, me = path.stat(), self._publisher.people.me
-        changed = max(status.st_mtime, status.st_ctime) * 1000
-        for file in (one.record for cid in linked_ids(db, held.record) if (one := get(db, cid))):
+        changed_at = max(status.st_mtime, status.st_ctime) * 1000
+        for file in (stored.record for cid in linked_ids(db, version.record) if (stored := get(db, cid))):
             name = file.body.name if isinstance(file.body, Item) else None
-            if (file.author, name, _size(file)) == (me, path.name, size) and changed < file.time:
+            if (file.author, name, _payload_size(file)) == (me, path.name, size) and changed_at < file.time:
                 return cid_text(file.id)
         return None
 
@@ -238,23 +297,25 @@ async def _markdown_of(request: EditRequest) -> str:
     """Read the text of an edit. A file of another type has none."""
     if request.path is None:
         return request.text or ""
-    read = await asyncio.to_thread(capture_file, Path(request.path))
-    return read.data.decode(errors="replace") if read.data and read.media_type == "text/markdown" else ""
+    parsed = await asyncio.to_thread(capture_file, Path(request.path))
+    return (
+        parsed.data.decode(errors="replace") if parsed.data and parsed.media_type == "text/markdown" else ""
+    )
 
 
-def _files_shown(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:
+def _find_embedded_files(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:
     """Look on disk for each file that a text embeds, such as a picture."""
     for name in local_hrefs(embedded_names(without_comments(text))):
         # On Windows, a look at \\host\share would call that host.
         is_remote = unquote(name).replace("\\", "/").startswith("//")
-        if is_remote or name.lower().endswith(MARKUP) or not Path(name).suffix[1:].isalnum():
+        if is_remote or name.lower().endswith(MARKUP_SUFFIXES) or not Path(name).suffix[1:].isalnum():
             continue
         found = None
         with suppress(OSError, ValueError, RuntimeError):
-            paths = (folder / Path(one).expanduser() for one in (name, unquote(name)))
+            paths = (folder / Path(spelling).expanduser() for spelling in (name, unquote(name)))
             found = next((path.resolve() for path in paths if path.is_file()), None)
         yield name, found
 
 
-def _size(file: Record) -> int:
+def _payload_size(file: Record) -> int:
     return file.body.payload.size if isinstance(file.body, Item) and file.body.payload else 0

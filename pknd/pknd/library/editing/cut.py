@@ -25,15 +25,17 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
 """Item kinds that an excerpt keeps from its original. An excerpt of any other kind becomes a note."""
-_WITHOUT_YES = "with a pkn before 0.3, publish the text as a new note instead"
+_OLD_CLIENT_HINT = "with a pkn before 0.3, publish the text as a new note instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
 
 
-def capture_cutting(held: StoredRecord, request: CutRequest) -> ParsedContent:
+def capture_cutting(original: StoredRecord, request: CutRequest) -> ParsedContent:
     """Parse the passage that the user chose from an item. Blocking. Raises DomainError if it has no text."""
-    item = held.record.body
+    item = original.record.body
     if not isinstance(item, Item):
-        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be cut", "name a page or file")
+        raise DomainError(
+            ErrorCode.CONFLICT, f"a {original.record.kind} cannot be cut", "name a page or file"
+        )
     if request.path is not None:
         parsed = capture_file(Path(request.path))
     else:
@@ -42,7 +44,7 @@ def capture_cutting(held: StoredRecord, request: CutRequest) -> ParsedContent:
         raise DomainError(ErrorCode.NOT_CAPTURED, f"{parsed.name} is not a text", "a copy is a text")
     if not parsed.text.strip():
         raise DomainError(ErrorCode.NOT_CAPTURED, "the copy is empty", "leave in it what you want to keep")
-    kind = ItemKind(held.record.kind)
+    kind = ItemKind(original.record.kind)
     return replace(
         parsed,
         kind=kind if kind in _CUT_KINDS else ItemKind.NOTE,
@@ -53,62 +55,68 @@ def capture_cutting(held: StoredRecord, request: CutRequest) -> ParsedContent:
     )
 
 
-def cutting_draft(
-    held: StoredRecord,
+def draft_cutting(
+    original: StoredRecord,
     state: ItemState,
     parsed: ParsedContent,
     request: CutRequest,
     *,
     people: PeopleView,
-    default: str,
+    default_audience: str,
 ) -> tuple[UnsignedVersion, tuple[str, ...]]:
     """Draft a new item from a passage of another item. Also return warnings about who can read it."""
     # This refuses to leak another person's non-public text. A wider audience needs the user's confirmation.
-    audience, notes = _readers(held, state, parsed, request.audience, people=people, default=default)
-    was, item = held.record.audience or PUBLIC, held.record.body
-    check_widening(people, "this text", was, audience, confirmed=request.widen, or_else=_WITHOUT_YES)
-    if isinstance(item, Item) and not widens(was, audience, people):
+    audience, notes = _choose_audience(
+        original, state, parsed, request.audience, people=people, default_audience=default_audience
+    )
+    original_audience, item = original.record.audience or PUBLIC, original.record.body
+    check_widening(
+        people, "this text", original_audience, audience, confirmed=request.widen, or_else=_OLD_CLIENT_HINT
+    )
+    if isinstance(item, Item) and not widens(original_audience, audience, people):
         parsed = replace(parsed, title=parsed.title or item.title, tags=parsed.tags or item.tags)
     else:
         # The user confirmed the wider audience for the excerpt only, not for the item's title and tags.
         parsed = replace(parsed, title=parsed.title or title_from(parsed.text or ""))
-    origin = held.record.item_id
+    origin = original.record.item_id
     path = None if request.path is None else Path(request.path)
-    draft = UnsignedVersion(parsed, audience, written_at=path)
-    return draft.with_fields(links=(origin,), derived_from=held.record.id), notes
+    draft = UnsignedVersion(parsed, audience, link_base_path=path)
+    return draft.with_fields(links=(origin,), derived_from=original.record.id), notes
 
 
-def _readers(
-    held: StoredRecord,
+def _choose_audience(
+    original: StoredRecord,
     state: ItemState,
     parsed: ParsedContent,
-    asked: str | None,
+    requested: str | None,
     *,
     people: PeopleView,
-    default: str,
+    default_audience: str,
 ) -> tuple[str, tuple[str, ...]]:
-    record, was = held.record, held.record.audience or PUBLIC
-    if was == PUBLIC:
-        return audience_of(asked, parsed.audience, default), ()
+    record, original_audience = original.record, original.record.audience or PUBLIC
+    if original_audience == PUBLIC:
+        return audience_of(requested, parsed.audience, default_audience), ()
     is_own = is_own_version(state, record, people.me)
     # The user's item may itself be a cutting of another person's text.
     may_widen = is_own and isinstance(record.body, Item) and record.body.derived_from is None
-    usual = was if is_own else PRIVATE
-    audience = audience_of(asked, parsed.audience, usual)
+    usual_audience = original_audience if is_own else PRIVATE
+    audience = audience_of(requested, parsed.audience, usual_audience)
     # A team has the same readers whoever writes for it, which `trusted` has not.
-    is_of_team = name_in(was) is not None and was in people.circles
-    if is_of_team and audience == was:
-        check_writer(people, was)
+    is_of_team = name_in(original_audience) is not None and original_audience in people.circles
+    if is_of_team and audience == original_audience:
+        check_writer(people, original_audience)
         return audience, ()
-    if not may_widen and widens(usual, audience):
-        possible = "a private copy is possible"
-        if (is_own and was != PRIVATE) or (is_of_team and not only_reads(people, was)):
-            possible += f", or one for {audience_label(people, was)}"
+    if not may_widen and widens(usual_audience, audience):
+        hint = "a private copy is possible"
+        if (is_own and original_audience != PRIVATE) or (
+            is_of_team and not only_reads(people, original_audience)
+        ):
+            hint += f", or one for {audience_label(people, original_audience)}"
         raise DomainError(
             ErrorCode.CONFLICT,
             f"the original is not public, and a copy for {readers_in_words(people, audience)} "
             "would show its author's words to others",
-            possible,
+            hint,
         )
     note = "the original is not public, so the copy is private: its author chose who reads these words"
     return audience, () if is_own else (note,)

@@ -37,33 +37,33 @@ from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
-from pknd.library.editing.attaching import Attaching
+from pknd.library.editing.attaching import AttachmentService
 from pknd.library.editing.file_merges import merge_with_edits
-from pknd.library.links.targets import hrefs_of, names_of
+from pknd.library.links.targets import aliases_of, hrefs_of
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.publishing.stated_circles import with_circle
-from pknd.library.publishing.typed_folders import given_folder
-from pknd.library.publishing.uploads import name_on_disk
+from pknd.library.publishing.stated_circles import with_stated_audience
+from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.library.publishing.uploads import safe_file_name
 from pknd.library.references import find_item, find_with_state
+from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.file_versions import with_source_hash
-from pknd.library.sources.files import file_now
-from pknd.library.sources.places import canonical
-from pknd.library.sources.publish import Given, Unchanged, plan, with_fields
+from pknd.library.sources.files import snapshot_file
+from pknd.library.sources.publish import PublishInput, UnchangedItem, apply_request_fields, plan_publication
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get
 
-CONVERTIBLE = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
+CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
 _FETCH_SECONDS = 30.0
 
 
 @value_class
-class Converted:
+class ConversionResult:
     """Result of converting a file into a page.
 
     `record` is the page's version. If it is None, the caller publishes the file as it is.
@@ -74,7 +74,7 @@ class Converted:
     is_unchanged: bool = False
 
 
-class DocumentPages:
+class DocumentConverter:
     """Service that previews documents and converts them into pages, with pictures and original attached."""
 
     def __init__(
@@ -82,7 +82,7 @@ class DocumentPages:
         env: Environment,
         publisher: Publisher,
         contents: ContentReader,
-        attaching: Attaching,
+        attaching: AttachmentService,
         media: Media,
     ) -> None:
         self._env = env
@@ -92,63 +92,80 @@ class DocumentPages:
         self._media = media
 
     async def layout(self, ref: str) -> Facts | None:
-        return await self._media.layout(await self._env.store.read(lambda db: find_item(db, ref)))
+        return await self._media.render_document(await self._env.store.read(lambda db: find_item(db, ref)))
 
     async def picture(self, ref: str, number: str) -> tuple[str, bytes] | None:
-        return await self._media.picture(await self._env.store.read(lambda db: find_item(db, ref)), number)
+        return await self._media.document_picture(
+            await self._env.store.read(lambda db: find_item(db, ref)), number
+        )
 
-    async def from_disk(self, request: PublishRequest, default: str) -> Converted:
-        """Convert the file at `request.path` into a page and publish it. `default` is the default audience.
+    async def convert_disk_file(self, request: PublishRequest, default_audience: str) -> ConversionResult:
+        """Convert the file at `request.path` into a page and publish it.
+
+        `default_audience` is the default audience.
 
         Do nothing unless the request asks for a page, or an earlier publish converted the same file.
         """
         store, publisher, people = self._env.store, self._publisher, self._publisher.people
         if request.path is None or request.text is not None or request.url is not None:
-            return Converted()
-        path = await asyncio.to_thread(canonical, Path(request.path))
+            return ConversionResult()
+        path = await asyncio.to_thread(canonical_path, Path(request.path))
         was_page = await store.read(partial(is_converted, path=path))
         try:
             page = (
-                await asyncio.to_thread(self._page, path) if was_page or request.kind is Kind.PAGE else None
+                await asyncio.to_thread(self._convert_file, path)
+                if was_page or request.kind is Kind.PAGE
+                else None
             )
         except NoPandoc as error:
             if was_page:
                 raise
-            return Converted(notes=(f"it stays source text, because {error.needed} is not installed",))
+            return ConversionResult(notes=(f"it stays source text, because {error.needed} is not installed",))
         if page is None:
-            return Converted()
-        alone = with_circle(page.parsed, people, request.audience)
-        given = Given(with_fields(alone, request), file_now(path, alone, names_of(alone)), alone)
+            return ConversionResult()
+        file_content = with_stated_audience(page.parsed, people, request.audience)
+        publish_input = PublishInput(
+            apply_request_fields(file_content, request),
+            snapshot_file(path, file_content, aliases_of(file_content)),
+            file_content,
+        )
         planned = await store.read(
-            lambda db: plan(
+            lambda db: plan_publication(
                 db,
                 store.files,
-                given,
+                publish_input,
                 request,
                 people=people,
-                default=default,
+                default_audience=default_audience,
                 default_lang=publisher.default_lang,
             )
         )
-        if isinstance(planned, Unchanged):
-            return Converted(planned.record, planned.notes, is_unchanged=True)
+        if isinstance(planned, UnchangedItem):
+            return ConversionResult(planned.record, planned.warnings, is_unchanged=True)
         draft = with_source_hash(
-            planned.draft.with_fields(path=given_folder(request.folder) or planned.draft.fields.path)
+            planned.draft.with_fields(
+                path=checked_optional_folder(request.folder) or planned.draft.fields.path
+            )
         )
         if not request.secret:
             await asyncio.to_thread(check_secret, request.path, None, draft.audience)
             if (
                 request.can_ask
                 and draft.audience != PRIVATE
-                and (covers := cover_warnings(page.losses.covered))
+                and (warnings := cover_warnings(page.losses.covered))
             ):
-                problem = f"{file_name(path)}: {covers[0]}"
+                problem = f"{file_name(path)}: {warnings[0]}"
                 raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.PUBLISH_ANYWAY))
-        known = await store.read(partial(_pictures_before, draft=draft, page=page))
-        record, notes = await self._publish(draft, page, path, known)
-        said = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
-        return Converted(
-            record, (*planned.notes, *notes, *([] if not said or isinstance(said, Notice) else [said]))
+        known_items = await store.read(partial(_find_uploaded_pictures, draft=draft, page=page))
+        record, notes = await self._publish(draft, page, path, known_items)
+        merge_message = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
+        return ConversionResult(
+            record,
+            (
+                *planned.warnings,
+                *notes,
+                *([] if not merge_message or isinstance(merge_message, Notice) else [merge_message]),
+            ),
         )
 
     def _may_convert(self, audience: str | None, *, is_own: bool) -> bool:
@@ -159,40 +176,44 @@ class DocumentPages:
         people = self._publisher.people
         return not only_reads(people, audience) if audience in people.circles else is_own
 
-    async def from_item(self, ref: str, linked: Mapping[str, str]) -> Converted:
+    async def convert_stored_file(self, ref: str, link_targets: Mapping[str, str]) -> ConversionResult:
         """Publish the stored file `ref` as a page for the same readers, or reuse one made from it before.
 
-        `linked` maps each link in the file to the id of the item that the link points to.
+        `link_targets` maps each link in the file to the id of the item that the link points to.
         """
-        held, state = await self._env.store.read(lambda db: find_with_state(db, ref))
-        record, item = held.record, body_of(held.record)
-        name = name_on_disk(item.name or "")
+        file, state = await self._env.store.read(lambda db: find_with_state(db, ref))
+        record, item = file.record, body_of(file.record)
+        name = safe_file_name(item.name or "")
         if (
-            not name.lower().endswith(CONVERTIBLE)
+            not name.lower().endswith(CONVERTIBLE_SUFFIXES)
             or item.payload is None
             or item.payload.size > MAX_FILE_BYTES
         ):
             raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         if not self._may_convert(record.audience, is_own=record.author == self._publisher.people.me):
             raise DomainError(ErrorCode.NOT_YOURS, "you cannot write for the readers of this file")
-        if (made := await self._env.store.read(partial(_page_of, file=held))) is not None:
-            return Converted(made, ("this page was made from the file before",), is_unchanged=True)
+        if (
+            existing_page := await self._env.store.read(partial(_find_converted_page, file=file))
+        ) is not None:
+            return ConversionResult(
+                existing_page, ("this page was made from the file before",), is_unchanged=True
+            )
         content = await self._contents.payload(cid_text(record.id), timeout_s=_FETCH_SECONDS)
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             path = Path(folder, name)
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
-            if (page := await asyncio.to_thread(self._page, path)) is None:
+            if (page := await asyncio.to_thread(self._convert_file, path)) is None:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         title = page.parsed.title if item.title == item.name else item.title
         parsed = replace(page.parsed, kind=ItemKind.PAGE, title=title, tags=item.tags)
         draft = UnsignedVersion(
             parsed, record.audience or PUBLIC, preconditions=(same_heads(state),)
         ).with_fields(path=state.path)
-        known = {href: parse_cid(one) for href, one in linked.items()}
-        known[quote(page.original or "")] = record.item_id
-        return Converted(*await self._publish(draft, page, path, known))
+        known_items = {href: parse_cid(item_id) for href, item_id in link_targets.items()}
+        known_items[quote(page.original or "")] = record.item_id
+        return ConversionResult(*await self._publish(draft, page, path, known_items))
 
-    def _page(self, path: Path) -> ConvertedPage | None:
+    def _convert_file(self, path: Path) -> ConvertedPage | None:
         syntax = syntax_of(path)
         return (
             None
@@ -201,50 +222,62 @@ class DocumentPages:
         )
 
     async def _publish(
-        self, draft: UnsignedVersion, page: ConvertedPage, original: Path, known: Mapping[str, Cid]
+        self, draft: UnsignedVersion, page: ConvertedPage, original: Path, known_items: Mapping[str, Cid]
     ) -> tuple[Record, tuple[str, ...]]:
         """Publish a page with its pictures and original file attached. Return its record and any warnings.
 
-        `known` maps file names to existing items. The page links to these instead of uploading them again.
+        `known_items` maps file names to existing items. The page links to these instead of uploading them
+        again.
         """
         uploads: dict[str, Upload] = {}
         notes = list(page.losses.warnings())
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             files = {name: Path(folder, name) for name in page.pictures}
             for name, path in (files | ({page.original: original} if page.original else {})).items():
-                if quote(name) in known:
+                if quote(name) in known_items:
                     continue
                 if name in files:
                     await asyncio.to_thread(path.write_bytes, page.pictures[name])
-                wanted = PublishRequest(path=str(path), audience=draft.audience, widen=True, secret=True)
+                request = PublishRequest(path=str(path), audience=draft.audience, widen=True, secret=True)
                 try:
-                    uploads[quote(name)] = await self._attaching.upload(wanted)
+                    uploads[quote(name)] = await self._attaching.prepare_upload(request)
                 except DomainError as error:
                     if error.code != ErrorCode.TOO_LARGE:
                         raise
                     notes.append(f'"{path.name}" is not attached, because it is too large')
-        items = {**known, **{href: parse_cid(one.item) for href, one in uploads.items()}}
+        items = {**known_items, **{href: parse_cid(attachment.item) for href, attachment in uploads.items()}}
         targets = {href: items.get(href, NOWHERE) for href in hrefs_of(draft.parsed)}
-        [made] = await self._publisher.publish([replace(draft, targets=targets if items else None)])
+        [signed_draft] = await self._publisher.publish([replace(draft, targets=targets if items else None)])
         for upload in uploads.values():
             await upload.publish()
-        notes += (said for upload in uploads.values() for said in upload.warnings)
-        return made.record, tuple(dict.fromkeys(notes))
+        notes += (warning for upload in uploads.values() for warning in upload.warnings)
+        return signed_draft.record, tuple(dict.fromkeys(notes))
 
 
-def _pictures_before(db: sqlite3.Connection, draft: UnsignedVersion, page: ConvertedPage) -> dict[str, Cid]:
+def _find_uploaded_pictures(
+    db: sqlite3.Connection, draft: UnsignedVersion, page: ConvertedPage
+) -> dict[str, Cid]:
     """Map file name to item id for each picture of `page` that an earlier version has already uploaded.
 
     The earlier versions are those that `draft` replaces. Pictures with equal names have equal content.
     """
-    before = (held.record for one in draft.replaces if (held := get(db, one)))
-    linked = (held.record for one in before for cid in linked_ids(db, one) if (held := get(db, cid)))
-    return {quote(name): one.item_id for one in linked if (name := body_of(one).name or "") in page.pictures}
+    earlier_versions = (stored.record for version_id in draft.replaces if (stored := get(db, version_id)))
+    linked = (
+        stored.record
+        for version in earlier_versions
+        for cid in linked_ids(db, version)
+        if (stored := get(db, cid))
+    )
+    return {
+        quote(name): picture.item_id
+        for picture in linked
+        if (name := body_of(picture).name or "") in page.pictures
+    }
 
 
-def _page_of(db: sqlite3.Connection, file: StoredRecord) -> Record | None:
-    name = page_name(Path(name_on_disk(body_of(file.record).name or "")))
-    pages = (one.record for one in backlinks(db, file.record.item_id, most=100))
+def _find_converted_page(db: sqlite3.Connection, file: StoredRecord) -> Record | None:
+    name = page_name(Path(safe_file_name(body_of(file.record).name or "")))
+    pages = (backlink.record for backlink in backlinks(db, file.record.item_id, most=100))
     return next(
-        (one for one in pages if body_of(one).name == name and one.audience == file.record.audience), None
+        (page for page in pages if body_of(page).name == name and page.audience == file.record.audience), None
     )

@@ -26,10 +26,10 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import retitled
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.contents.hidden_comments import own_text
-from pknd.library.contents.saved_files import changed_since_taken
-from pknd.library.publishing.stated_circles import with_circle
-from pknd.library.sources.publish import given_language
+from pknd.library.contents.hidden_comments import restore_own_comments
+from pknd.library.contents.saved_files import versions_since_saved
+from pknd.library.publishing.stated_circles import with_stated_audience
+from pknd.library.sources.publish import parse_language
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -37,61 +37,69 @@ from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
 
-_APPENDABLE = ("text/markdown", "text/plain")
-_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
+_APPENDABLE_TYPES = ("text/markdown", "text/plain")
+_LIST_OR_TABLE_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
 """The beginning of a list's entry or a table's row."""
 
 
-def with_appended(item: ItemDetail, request: EditRequest) -> EditRequest:
+def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
     """Turn a request to append into one with the whole text. Lists and tables go on without a gap."""
     added, text = (request.append or "").strip("\r\n"), (item.text or "").rstrip("\r\n")
     if not added.strip() or request.path or request.text is not None or request.restore:
         raise DomainError(ErrorCode.BAD_REQUEST, "appending takes some words, and no other text or version")
-    if item.size and (item.text_state is not TextState.WHOLE or item.media_type not in _APPENDABLE):
+    if item.size and (item.text_state is not TextState.WHOLE or item.media_type not in _APPENDABLE_TYPES):
         problem = f"{item.title!r} is no note whose whole text is here"
         raise DomainError(ErrorCode.CONFLICT, problem, "comment on it instead")
-    end = "\r\n" if "\r\n" in text else "\n"
-    gap = 0 if not text else 1 if _ROW.match(added) and _ROW.match(text.rpartition("\n")[2]) else 2
-    whole, base = f"{text}{end * gap}{added}{end}", None if item.shown else item.id
+    newline = "\r\n" if "\r\n" in text else "\n"
+    newline_count = (
+        0
+        if not text
+        else 1
+        if _LIST_OR_TABLE_ROW.match(added) and _LIST_OR_TABLE_ROW.match(text.rpartition("\n")[2])
+        else 2
+    )
+    full_text, base = f"{text}{newline * newline_count}{added}{newline}", None if item.shown else item.id
     # A hashtag in the text would replace the tags.
     tags = (
         (*item.tags, *capture_markdown(added, fallback_title="").tags)
         if request.tags is None
         else request.tags
     )
-    return replace(request, append=None, text=whole, tags=tags, base=base, shown=item.shown)
+    return replace(request, append=None, text=full_text, tags=tags, base=base, shown=item.shown)
 
 
-def edited(
+def apply_edit(
     store: Store,
-    held: StoredRecord,
+    version: StoredRecord,
     item: Item,
     request: EditRequest,
     view: PeopleView,
-    before: str | None = None,
+    old_text: str | None = None,
 ) -> ParsedContent:
-    """Apply an edit request to the version `held`, and return the new text, title and tags. Blocking.
+    """Apply an edit request to the version `version`, and return the new text, title and tags. Blocking.
 
-    `before` is the text before the edit. Passing it saves reading it from the store.
+    `old_text` is the text before the edit. Passing it saves reading it from the store.
     Raises DomainError if the file cannot be read, or the edit would change the audience or the type.
     """
-    written = request.path is not None or request.text is not None
-    was = held.record.audience or PUBLIC
+    has_new_content = request.path is not None or request.text is not None
+    audience = version.record.audience or PUBLIC
     parsed = (
-        with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item, view.me)
+        with_stated_audience(_parse_new_content(item, request), view, audience)
+        if has_new_content
+        else _load_unchanged_content(store, version, item, view.me)
     )
     # Outside circles a new title may be a suggestion, whose heading would conflict with the author's.
-    is_teams_page = held.record.kind == ItemKind.PAGE and name_in(was) is not None
+    is_teams_page = version.record.kind == ItemKind.PAGE and name_in(audience) is not None
     if request.title and is_teams_page and parsed.media_type == "text/markdown":
         # The old title would show as a heading below the new one.
         text = retitled(parsed.text or "", item.title, request.title)
         if parsed.data is not None and text != parsed.text:
             parsed = replace(parsed, text=text, data=text.encode(), size=len(text.encode()))
-    if parsed.audience not in (None, was):
+    if parsed.audience not in (None, audience):
         raise DomainError(
             ErrorCode.CONFLICT,
             "an edit cannot change the audience",
-            NextStep(Step.CHANGE_READERS, {"item": cid_text(held.record.item_id)}),
+            NextStep(Step.CHANGE_READERS, {"item": cid_text(version.record.item_id)}),
         )
     was_text = item.payload is None or is_text(item.payload)
     if was_text and parsed.text is None and request.kind is None:
@@ -100,29 +108,31 @@ def edited(
             f"{item.title!r} is a text, and {parsed.name or 'the file'} is {parsed.media_type}",
             Notice(
                 "publish the file by itself",
-                NextStep(Step.EDIT_AS_FILE, {"item": cid_text(held.record.item_id)}),
+                NextStep(Step.EDIT_AS_FILE, {"item": cid_text(version.record.item_id)}),
             ),
         )
-    title, is_title_given = _title(store, item, parsed, request, before)
+    title, is_title_given = _choose_title(store, item, parsed, request, old_text)
     return replace(
         parsed,
         warnings=(
             *parsed.warnings,
-            *_overruled(held, parsed, request),
-            *_undone(store, held, request, view),
+            *_warn_of_ignored_fields(version, parsed, request),
+            *_warn_of_overwriting(store, version, request, view),
         ),
         title=title,
         is_title_given=is_title_given,
         # Any local file may supply the next version, so do not reveal that file's name.
         name=item.name,
         tags=clean_tags(request.tags) if request.tags is not None else (parsed.tags or item.tags),
-        lang=given_language(request.lang) or parsed.lang or item.lang,
+        lang=parse_language(request.lang) or parsed.lang or item.lang,
         url=parsed.url or item.url,
-        dated=held.record.dated if parsed.dated is None else parsed.dated,
+        dated=version.record.dated if parsed.dated is None else parsed.dated,
     )
 
 
-def _overruled(held: StoredRecord, parsed: ParsedContent, request: EditRequest) -> tuple[str, ...]:
+def _warn_of_ignored_fields(
+    version: StoredRecord, parsed: ParsedContent, request: EditRequest
+) -> tuple[str, ...]:
     """Warn about front matter fields that the edit ignores, such as `title:` if the request sets another."""
     if request.text is None or parsed.media_type == "text/html":
         return ()
@@ -130,24 +140,28 @@ def _overruled(held: StoredRecord, parsed: ParsedContent, request: EditRequest) 
         "title": request.title not in (None, parsed.stated_title),
         "tags": request.tags is not None and not set(parsed.tags) <= set(clean_tags(request.tags)),
         "lang": request.lang not in (None, parsed.lang),
-        "kind": parsed.kind != (request.kind or held.record.kind) and not parsed.url,
+        "kind": parsed.kind != (request.kind or version.record.kind) and not parsed.url,
     }
-    return unsaved_fields(request.text, overruled=[name for name, is_so in differs.items() if is_so])
+    return unsaved_fields(
+        request.text, overruled=[name for name, is_different in differs.items() if is_different]
+    )
 
 
-def _undone(store: Store, held: StoredRecord, request: EditRequest, view: PeopleView) -> tuple[str, ...]:
+def _warn_of_overwriting(
+    store: Store, version: StoredRecord, request: EditRequest, view: PeopleView
+) -> tuple[str, ...]:
     """Warn if the user downloaded the item as a file, and this edit overwrites others' changes since then."""
     if request.shown or request.base or request.restore or (request.path is None and request.text is None):
         return ()
-    item = held.record.item_id
-    if not (missed := store.read_now(lambda db: changed_since_taken(db, item, view.me))):
+    item = version.record.item_id
+    if not (missed_changes := store.read_now(lambda db: versions_since_saved(db, item, view.me))):
         return ()
-    names = view.listed({one.author for one in missed}, " and ")
-    said = f"{names} changed it after you got it as a file, and your version replaces that change"
-    return (Notice(said, NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})),)
+    names = view.listed({change.author for change in missed_changes}, " and ")
+    warning = f"{names} changed it after you got it as a file, and your version replaces that change"
+    return (Notice(warning, NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})),)
 
 
-def _written(item: Item, request: EditRequest) -> ParsedContent:
+def _parse_new_content(item: Item, request: EditRequest) -> ParsedContent:
     if request.path is not None:
         return capture_file(Path(request.path))
     if item.payload is not None and item.payload.type == "text/html":
@@ -159,31 +173,33 @@ def _written(item: Item, request: EditRequest) -> ParsedContent:
     return parsed
 
 
-def _title(
-    store: Store, item: Item, parsed: ParsedContent, request: EditRequest, before: str | None
+def _choose_title(
+    store: Store, item: Item, parsed: ParsedContent, request: EditRequest, old_text: str | None
 ) -> tuple[str, bool | None]:
     """Choose an item's title after an edit. Also tell whether a person gave it; None if that stays."""
-    is_written = request.path is not None or request.text is not None
+    has_new_content = request.path is not None or request.text is not None
     # An editor sends the title that it showed, and a suggestion the one that pkn made for it.
-    is_from_editor = is_written and bool(request.shown or request.base)
+    is_from_editor = has_new_content and bool(request.shown or request.base)
     if request.title and not (is_from_editor and request.title == item.title):
-        is_made = is_from_editor and not item.own_title and request.title == _made_title(item, parsed)
-        return request.title, not is_made
+        is_generated = (
+            is_from_editor and not item.own_title and request.title == _generated_title(item, parsed)
+        )
+        return request.title, not is_generated
     if parsed.stated_title and not request.title:
         return parsed.stated_title, True
-    if not is_written or item.own_title or item.url or parsed.text is None:
+    if not has_new_content or item.own_title or item.url or parsed.text is None:
         return item.title, None
-    text = _stored_text(store, item) if before is None else before
+    text = _stored_text(store, item) if old_text is None else old_text
     if text is None or not item.title:
         return item.title, None
     if item.payload is not None and item.payload.type == "text/html":
-        is_made = as_stored(title_and_text(text)[0] or "") == item.title
+        is_generated = as_stored(title_and_text(text)[0] or "") == item.title
     else:
-        is_made = is_made_of(item.title, text)
-    return _made_title(item, parsed) if is_made else item.title, None
+        is_generated = is_made_of(item.title, text)
+    return _generated_title(item, parsed) if is_generated else item.title, None
 
 
-def _made_title(item: Item, parsed: ParsedContent) -> str:
+def _generated_title(item: Item, parsed: ParsedContent) -> str:
     if parsed.heading:
         return parsed.heading
     if item.name and title_of(Path(item.name)) == item.title:
@@ -202,21 +218,21 @@ def _stored_text(store: Store, item: Item) -> str | None:
         return None
 
 
-def _unchanged(store: Store, held: StoredRecord, item: Item, me: AuthorId) -> ParsedContent:
-    """Load the stored content of the version `held`, for an edit that changes only the title or tags."""
+def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me: AuthorId) -> ParsedContent:
+    """Load the stored content of the version `version`, for an edit that changes only the title or tags."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
         # It may be a large file, so do not read it. The next version reuses its blocks.
         return ParsedContent(
-            ItemKind(held.record.kind), item.title, payload.type, size=payload.size, name=item.name
+            ItemKind(version.record.kind), item.title, payload.type, size=payload.size, name=item.name
         )
     data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
     media_type = payload.type if payload is not None else "text/plain"
-    shared = data.decode("utf-8", errors="replace")
-    text = store.read_now(lambda db: own_text(db, files, held, shared, me))
-    data = data if text == shared else text.encode()
+    published_text = data.decode("utf-8", errors="replace")
+    text = store.read_now(lambda db: restore_own_comments(db, files, version, published_text, me))
+    data = data if text == published_text else text.encode()
     return ParsedContent(
-        kind=ItemKind(held.record.kind),
+        kind=ItemKind(version.record.kind),
         title=item.title,
         media_type=media_type,
         text=text,

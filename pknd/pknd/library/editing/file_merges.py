@@ -10,18 +10,18 @@ from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_values
 from pknd.base.errors import DomainError
-from pknd.library.editing.merge import merged_draft, plan_merge
+from pknd.library.editing.merge import draft_merge, plan_merge
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import exact_ref
-from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of
+from pknd.library.versions.item_text import ItemText, current_text, load_versions, merge_version_texts
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import StoredRecord, get, notices_before
 from pknd.storage.store.records.states import state_of
 
-_MERGED = "merged with edits that are not in the file"
-_CONFLICT = "its change conflicts with an edit, so readers see both wordings"
-_BESIDE = "its change could not be merged with an edit, so both versions are current"
+_MERGED_MESSAGE = "merged with edits that are not in the file"
+_CONFLICT_MESSAGE = "its change conflicts with an edit, so readers see both wordings"
+_UNMERGED_MESSAGE = "its change could not be merged with an edit, so both versions are current"
 
 
 async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
@@ -29,20 +29,30 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
     files, me = env.store.files, env.keys.author
 
     def plan(db: sqlite3.Connection) -> UnsignedVersion | Notice | None:
-        held = get(db, version)
-        if held is None or len((state := state_of(db, held.record.item_id)).readable_versions) < 2:
+        file_version = get(db, version)
+        if (
+            file_version is None
+            or len((state := state_of(db, file_version.record.item_id)).readable_versions) < 2
+        ):
             return None
-        item, joined = cid_text(state.item), current_text(db, files, state.item)
-        if joined is None or version not in joined.ids or len(joined.ids) < 2:
-            joined = _across_audience_change(db, files, held, held_versions(db, state.readable_versions))
-        if joined is None or joined.conflicts:
+        item, merged = cid_text(state.item), current_text(db, files, state.item)
+        if merged is None or version not in merged.ids or len(merged.ids) < 2:
+            merged = _merge_across_audience_change(
+                db, files, file_version, load_versions(db, state.readable_versions)
+            )
+        if merged is None or merged.conflicts:
             # Both versions stay current, so the file's next change meets the edit without marks.
             return Notice(
-                _BESIDE if joined is None else _CONFLICT, NextStep(Step.MERGE_VERSIONS, {"item": item})
+                _UNMERGED_MESSAGE if merged is None else _CONFLICT_MESSAGE,
+                NextStep(Step.MERGE_VERSIONS, {"item": item}),
             )
         # The file's unmerged text stays a version too, to serve as the base of the next merge.
-        merging = plan_merge(db, item, [exact_ref(one.record) for one in joined.versions], publisher.people)
-        return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]
+        merge_plan = plan_merge(
+            db, item, [exact_ref(source.record) for source in merged.versions], publisher.people
+        )
+        return draft_merge(
+            db, merge_plan, merged.with_hidden_comments(db, files, me), merged.title, lambda _: None
+        )[0]
 
     try:
         if not isinstance(planned := await env.store.read(plan), UnsignedVersion):
@@ -50,24 +60,31 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
         await publisher.publish([replace(planned, is_by_others=True)])
     except DomainError as error:
         return f"its merge with an edit was not published: {error.message}"
-    return _MERGED
+    return _MERGED_MESSAGE
 
 
-def _across_audience_change(
-    db: sqlite3.Connection, files: BlockFiles, new: StoredRecord, heads: list[StoredRecord]
+def _merge_across_audience_change(
+    db: sqlite3.Connection, files: BlockFiles, file_version: StoredRecord, heads: list[StoredRecord]
 ) -> ItemText | None:
-    """Merge `new`, a re-imported file, with the edits made in pkn, if the item's audience changed in between.
+    """Merge `file_version`, a re-imported file, with the edits made in pkn, if the item's audience changed
+    in between.
 
     That change gave the item a new id, and the merge base has the old id. Return None if no merge results.
     """
     # The item got other readers, and so a new id. The merge's base is a version under the old id.
-    earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
-    came = next((get(db, cid) for cid in new.record.replaces), None)
-    if came is None or came.record.item_id not in earlier or is_move_notice(came.record):
+    earlier_items = {notice.record.item_id for notice in notices_before(db, file_version.record.item_id)}
+    base_version = next((get(db, cid) for cid in file_version.record.replaces), None)
+    if (
+        base_version is None
+        or base_version.record.item_id not in earlier_items
+        or is_move_notice(base_version.record)
+    ):
         return None
-    others = [one for one in heads if one.record.id != new.record.id]
-    base, edits, file = (text_of(db, files, part) for part in ([came], others, [new]))
+    other_heads = [head for head in heads if head.record.id != file_version.record.id]
+    base, edits, file = (
+        merge_version_texts(db, files, part) for part in ([base_version], other_heads, [file_version])
+    )
     if not (base and edits and file) or (text := merge_cleanly(base.text, edits.text, file.text)) is None:
         return None
     title = merge_values(base.title, [edits.title, file.title])[0]
-    return replace(file, versions=(new, *edits.versions), text=text, title=title)
+    return replace(file, versions=(file_version, *edits.versions), text=text, title=title)

@@ -16,8 +16,8 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.places import KIND, Placement, placement_fields
 from pkn_protocol.values import dataclass
-from pknd.library.editing.placing import place_draft
-from pknd.library.editing.ranks import Key
+from pknd.library.editing.placing import draft_placement
+from pknd.library.editing.ranks import EntryKey
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
@@ -29,13 +29,15 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import parts
 from pknd.storage.store.store import Store
 
-_AT_ONCE = 100
+_BATCH_SIZE = 100
 """Number of records stored in one transaction."""
-AHEAD = "its last change is dated ahead of this computer's clock; check the clocks, or try again later"
+CLOCK_AHEAD_REASON = (
+    "its last change is dated ahead of this computer's clock; check the clocks, or try again later"
+)
 
 
 @dataclass(slots=True)
-class Filing:
+class FolderChanges:
     """Unsaved changes to a folder tree: new folders for items, new sort order, and new folder titles.
 
     Each circle has a tree, and so has the user. `folders` is keyed by (tree id, folder path).
@@ -47,7 +49,7 @@ class Filing:
     def set_folder(self, tree: str, path: str, **settings: str | None) -> None:
         self.folders[tree, path] = replace(self.folders.get((tree, path), Placement(folder=path)), **settings)  # type: ignore[arg-type]
 
-    def set_ranks(self, tree: str | None, parent: str, ranks: Mapping[Key, str]) -> None:
+    def set_ranks(self, tree: str | None, parent: str, ranks: Mapping[EntryKey, str]) -> None:
         for key, rank in ranks.items():
             if isinstance(key, bytes):
                 self.items[key] = Placement(path=parent, rank=rank)
@@ -55,7 +57,7 @@ class Filing:
                 self.set_folder(tree, key, rank=rank)
 
 
-def obstacle(state: ItemState, view: PeopleView) -> str | None:
+def reason_not_movable(state: ItemState, view: PeopleView) -> str | None:
     """Say why the user cannot move an item; None if they can."""
     if state.circle is not None and state.circle not in view.circles:
         return "you are no longer in its team"
@@ -66,7 +68,7 @@ def obstacle(state: ItemState, view: PeopleView) -> str | None:
     return "only its author or an admin can move it" if state.circle else "only its author can move it"
 
 
-def file_items(
+def move_to_folders(
     store: Store, publisher: Publisher, folders: Mapping[Cid, str], batch: bytes | None = None
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
     """Move items into folders, in the default sort order. `folders` maps each item's id to a folder path."""
@@ -78,33 +80,39 @@ def file_items(
 
 
 async def place_items(
-    store: Store, publisher: Publisher, places: Mapping[Cid, Placement]
+    store: Store, publisher: Publisher, placements: Mapping[Cid, Placement]
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
     """Set each item's folder and rank (sort key). Yield progress, and each item that could not be moved."""
 
     def plan(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
         states = (state_of(db, cid) for cid in items)
         return [
-            place_draft(db, one, places[one.item]) for one in states if not obstacle(one, publisher.people)
+            draft_placement(db, state, placements[state.item])
+            for state in states
+            if not reason_not_movable(state, publisher.people)
         ]
 
-    def unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
+    def find_unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
         return [
-            UnmovedItem(cid_text(one.item), one.text_merge.title, obstacle(one, publisher.people) or AHEAD)
-            for one in (state_of(db, cid) for cid in items)
-            if (one.path, one.position.rank) != (places[one.item].path, places[one.item].rank)
+            UnmovedItem(
+                cid_text(state.item),
+                state.text_merge.title,
+                reason_not_movable(state, publisher.people) or CLOCK_AHEAD_REASON,
+            )
+            for state in (state_of(db, cid) for cid in items)
+            if (state.path, state.position.rank) != (placements[state.item].path, placements[state.item].rank)
         ]
 
     done = 0
-    for some in parts(list(places), _AT_ONCE):
-        await publisher.commit_plan(partial(plan, items=some))
-        for one in await store.read(partial(unmoved, items=some)):
-            yield one
-        done += len(some)
-        yield Progress(done, len(places), "folders")
+    for batch in parts(list(placements), _BATCH_SIZE):
+        await publisher.commit_plan(partial(plan, items=batch))
+        for unmoved_item in await store.read(partial(find_unmoved, items=batch)):
+            yield unmoved_item
+        done += len(batch)
+        yield Progress(done, len(placements), "folders")
 
 
-async def set_folders(
+async def save_folder_settings(
     store: Store, publisher: Publisher, folders: Mapping[tuple[str, str], Placement]
 ) -> list[str]:
     """Save changed folder titles and ranks (sort keys). Return a warning for each folder that failed."""
@@ -114,20 +122,24 @@ async def set_folders(
     ) -> dict[tuple[str, str], UnsignedRecord]:
         drafts = {}
         for tree, path in keys:
-            now, new = setting_of(db, tree, path), folders[tree, path]
-            title = None if new.title == now.title else new.title
-            rank = None if new.rank == now.rank else new.rank
-            if times := [time for one, time in ((title, now.titled), (rank, now.ranked)) if one is not None]:
+            current, new = setting_of(db, tree, path), folders[tree, path]
+            title = None if new.title == current.title else new.title
+            rank = None if new.rank == current.rank else new.rank
+            if times := [
+                time
+                for setting, time in ((title, current.titled), (rank, current.ranked))
+                if setting is not None
+            ]:
                 fields = placement_fields(Placement(folder=path, title=title, rank=rank))
                 drafts[tree, path] = UnsignedRecord(
                     KIND, tree, extra=fields, after=max(times), preconditions=()
                 )
         return drafts
 
-    notes = []
-    for some in parts(list(folders), _AT_ONCE):
-        if drafts := await store.read(partial(plan, keys=some)):
+    warnings = []
+    for batch in parts(list(folders), _BATCH_SIZE):
+        if drafts := await store.read(partial(plan, keys=batch)):
             await publisher.commit(list(drafts.values()))
             for _, path in await store.read(partial(plan, keys=list(drafts))):
-                notes.append(f'the folder "{path[1:]}" keeps its title or position: {AHEAD}')
-    return notes
+                warnings.append(f'the folder "{path[1:]}" keeps its title or position: {CLOCK_AHEAD_REASON}')
+    return warnings

@@ -9,7 +9,7 @@ from typing import Protocol
 from pkn_protocol.control.items import Comment, EditRequest, Published
 from pkn_protocol.records.model import Record
 from pknd.library.contents.reader import ContentReader
-from pknd.library.editing.attaching import Attaching
+from pknd.library.editing.attaching import AttachmentService
 from pknd.library.publishing.publisher import UnsignedVersion
 
 
@@ -17,15 +17,15 @@ class ItemService(Protocol):
     """The part of the `Items` service that is needed to merge versions and to change an item's audience."""
 
     contents: ContentReader
-    attaching: Attaching
+    attaching: AttachmentService
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published: ...
-    async def comment(self, ref: str) -> Comment: ...
-    async def told(
+    async def show_comment(self, ref: str) -> Comment: ...
+    async def build_publish_reply(
         self,
         record: Record,
-        said: tuple[str, ...] | Callable[[sqlite3.Connection], tuple[str, ...]],
+        extra_warnings: tuple[str, ...] | Callable[[sqlite3.Connection], tuple[str, ...]],
         *,
         unchanged: bool = False,
     ) -> Published: ...
-    def note_on_place(self, draft: UnsignedVersion) -> tuple[str, ...]: ...
+    def warn_of_location(self, draft: UnsignedVersion) -> tuple[str, ...]: ...

@@ -17,11 +17,11 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.ancestry import versions_in_plan
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.library.editing.restating import restated
+from pknd.library.editing.restating import draft_current_text
 from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.versions.editors import may_edit
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.network.sync.service import Sync
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -33,73 +33,86 @@ TURN_SECONDS = 5.0
 _GATHER_SECONDS = 0.5
 _CATCH_UP_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
-_CAUSES = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
+_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
 
-_Limits = Mapping[str, set[frozenset[bytes]]]
+_ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
 """For each circle, the sets of epochs readable by members who lack access to its full history."""
 
 
-class Joins:
+class JoinPublisher:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
-        self._due: dict[tuple[Cid, ...], float] = {}
+        self._deadlines: dict[tuple[Cid, ...], float] = {}
         """For each set of concurrent versions, when this machine publishes their merge if no peer has."""
 
     async def run(self, sync: Sync) -> None:
         store = self._env.store
         changes = store.changes
-        people, records, commits = (
-            changes.wakeup(*one) for one in ([Topic.PEOPLE], _CAUSES, [Topic.COMMITS])
+        people_changes, record_changes, commits = (
+            changes.wakeup(*topics) for topics in ([Topic.PEOPLE], _TRIGGER_TOPICS, [Topic.COMMITS])
         )
-        seen, items = -1, list[Cid]()
+        seen_count, items = -1, list[Cid]()
         while True:
-            if not self._limits():
-                await people.wait()
+            if not self._find_readable_epochs():
+                await people_changes.wait()
                 continue
             await store.pause.wait()
             # A join, or the trash, may be among the records that are on their way.
             await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
-            count, limits = changes.count(*_CAUSES), self._limits()
-            if count != seen:
-                seen, items = count, await store.read(partial(self._forked, circles=list(limits)))
-            states = await store.read(partial(_states, items=items))
-            await self._join(states, limits)
-            wait = min(self._due.values(), default=math.inf) - self._env.monotonic()
+            count, readable_epochs = changes.count(*_TRIGGER_TOPICS), self._find_readable_epochs()
+            if count != seen_count:
+                seen_count, items = (
+                    count,
+                    await store.read(partial(self._find_forked_items, circles=list(readable_epochs))),
+                )
+            states = await store.read(partial(_read_states, items=items))
+            await self._publish_due_joins(states, readable_epochs)
+            delay = min(self._deadlines.values(), default=math.inf) - self._env.monotonic()
             # No topic signals the arrival of a text.
-            changed = commits if any(one.text_merge.awaited for one in states) else records
-            await changed.wait(None if wait == math.inf else max(wait, 0), gather=_GATHER_SECONDS)
+            wakeup = commits if any(state.text_merge.awaited for state in states) else record_changes
+            await wakeup.wait(None if delay == math.inf else max(delay, 0), gather=_GATHER_SECONDS)
 
-    def _limits(self) -> _Limits:
-        found = {
-            name: {frozenset(circle.readable_by(one)) for one in circle.people if not circle.has_past(one)}
+    def _find_readable_epochs(self) -> _ReadableEpochs:
+        by_circle = {
+            name: {
+                frozenset(circle.readable_by(member))
+                for member in circle.people
+                if not circle.has_past(member)
+            }
             for name, circle in self._publisher.people.circles.items()
         }
-        return {name: limits for name, limits in found.items() if limits}
+        return {name: epoch_sets for name, epoch_sets in by_circle.items() if epoch_sets}
 
-    def _forked(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
+    def _find_forked_items(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
         """List the circles' items that have several concurrent versions, at least one of them by the user."""
         query = (
             "SELECT item FROM item_state WHERE circle = ? AND live AND NOT attached AND state IS NOT NULL AND"
             " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND head)"
         )
-        return [Cid(item) for one in circles for (item,) in db.execute(query, (one, self._env.keys.author))]
+        return [
+            Cid(item) for circle in circles for (item,) in db.execute(query, (circle, self._env.keys.author))
+        ]
 
-    async def _join(self, states: Sequence[ItemState], limits: _Limits) -> None:
-        store, due = self._env.store, {}
+    async def _publish_due_joins(self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs) -> None:
+        store, deadlines = self._env.store, {}
         for state in states:
-            turn = await store.read(partial(self._turn, state=state, limits=limits))
-            if turn is None:
+            position = await store.read(
+                partial(self._queue_position, state=state, readable_epochs=readable_epochs)
+            )
+            if position is None:
                 continue
             heads, now = state.text_merge.merged, self._env.monotonic()
-            at = self._due.get(heads, now + turn * TURN_SECONDS)
-            if at > now:
-                due[heads] = at
-            elif not await self._write(state):
-                due[heads] = now + _RETRY_SECONDS
-        self._due = due
+            deadline = self._deadlines.get(heads, now + position * TURN_SECONDS)
+            if deadline > now:
+                deadlines[heads] = deadline
+            elif not await self._publish_join(state):
+                deadlines[heads] = now + _RETRY_SECONDS
+        self._deadlines = deadlines
 
-    def _turn(self, db: sqlite3.Connection, state: ItemState, limits: _Limits) -> int | None:
+    def _queue_position(
+        self, db: sqlite3.Connection, state: ItemState, readable_epochs: _ReadableEpochs
+    ) -> int | None:
         """Return this machine's place in the queue of authors who may publish an item's merged text.
 
         0 means at once. Return None if no member needs the merged version, or the user may not publish it.
@@ -107,26 +120,30 @@ class Joins:
         merged, keys = state.text_merge.merged, self._env.keys
         if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
             return None
-        heads, read = held_versions(db, merged), held_versions(db, versions_in_plan(state.text_merge.plan))
-        authors = list(dict.fromkeys(one.record.author for one in heads))
+        heads, needed_versions = (
+            load_versions(db, merged),
+            load_versions(db, versions_in_plan(state.text_merge.plan)),
+        )
+        authors = list(dict.fromkeys(head.record.author for head in heads))
         if keys.author not in authors or not may_edit(state, self._publisher.people):
             return None
         # A member who can read no head must not get the past through a join.
         if not any(
-            any(one.scope in epochs for one in heads) and not all(one.scope in epochs for one in read)
-            for epochs in limits.get(state.circle or "", ())
+            any(head.scope in epochs for head in heads)
+            and not all(version.scope in epochs for version in needed_versions)
+            for epochs in readable_epochs.get(state.circle or "", ())
         ):
             return None
         # Equal texts, such as two joins, merge without their bases. So joins do not trigger more joins.
-        if len({read_text(db, self._env.store.files, one, most=SHOWN_TEXT_BYTES) for one in heads}) == 1:
+        if len({read_text(db, self._env.store.files, head, most=SHOWN_TEXT_BYTES) for head in heads}) == 1:
             return None
-        newest = next(one.record for one in heads if one.record.author == keys.author)
+        newest = next(head.record for head in heads if head.record.author == keys.author)
         return authors.index(keys.author) + (0 if newest.by == keys.device else len(authors))
 
-    async def _write(self, state: ItemState) -> bool:
+    async def _publish_join(self, state: ItemState) -> bool:
         """Publish an item's merged text as a new version. Return False if the caller should retry later."""
         store, me = self._env.store, self._env.keys.author
-        if (draft := await store.read(lambda db: restated(db, store.files, state, me))) is None:
+        if (draft := await store.read(lambda db: draft_current_text(db, store.files, state, me))) is None:
             return False
         try:
             await self._publisher.publish([draft.with_fields(joined=True)])
@@ -138,5 +155,5 @@ class Joins:
         return True
 
 
-def _states(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:
+def _read_states(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:
     return [state_of(db, item) for item in items]

@@ -23,13 +23,13 @@ from pknd.formats.capture.notes.titles import is_made_of, title_after
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.publishing.preconditions import Precondition, goes_on
+from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.publishing.revisions import draft_next, origin_of
+from pknd.library.publishing.revisions import draft_next_version, excerpt_source_ids
 from pknd.library.references import exact_ref, find_item, find_record
 from pknd.library.versions.editors import check_may_edit, check_not_late
-from pknd.library.versions.item_text import held_versions, read_wording
-from pknd.library.versions.successors import kind_after, replaced_with
+from pknd.library.versions.item_text import load_versions, read_merged_text
+from pknd.library.versions.successors import find_replaced_ids, kind_after_edit
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -42,84 +42,94 @@ _MARKDOWN = "text/markdown"
 
 
 @value_class
-class Merging:
+class PlannedMerge:
     """The versions that one merge combines, and their common ancestors."""
 
     state: ItemState
-    held: StoredRecord  # a version of the item that gets the result
-    own: tuple[StoredRecord, ...]  # the versions of that item to merge
-    others: tuple[StoredRecord, ...]  # the versions to merge from the item's excerpts, or from its original
-    numbers: dict[Cid, int]  # the version numbers of `own`, as in `pkn history`
+    target: StoredRecord  # a version of the item that gets the result
+    own_versions: tuple[StoredRecord, ...]  # the versions of that item to merge
+    foreign_versions: tuple[
+        StoredRecord, ...
+    ]  # the versions to merge from the item's excerpts, or from its original
+    numbers: dict[Cid, int]  # the version numbers of `own_versions`, as in `pkn history`
     plan: MergePlan[Cid]
-    base: Item | None  # the nearest common ancestor of `own`
+    base: Item | None  # the nearest common ancestor of `own_versions`
     preconditions: tuple[Precondition, ...]
 
     @property
     def versions(self) -> tuple[StoredRecord, ...]:
-        return (*self.own, *self.others)
+        return (*self.own_versions, *self.foreign_versions)
 
-    def cut_from(self, held: StoredRecord) -> Cid | None:
+    def cutting_source(self, cutting: StoredRecord) -> Cid | None:
         """Find the version that an excerpt was taken from."""
-        item, other = self.held.record.body, held.record.body
+        item, other = self.target.record.body, cutting.record.body
         if not (isinstance(item, Item) and isinstance(other, Item)):
             return None
-        # None if `held` is itself the original.
-        return None if origin_of(item) == (held.record.item_id,) else other.derived_from
+        # None if `cutting` is itself the original.
+        return None if excerpt_source_ids(item) == (cutting.record.item_id,) else other.derived_from
 
     @property
     def audience(self) -> str:
-        return self.held.record.audience or PUBLIC
+        return self.target.record.audience or PUBLIC
 
 
-def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: PeopleView) -> Merging:
-    """Plan to merge the versions or excerpts `others` into the item `ref`.
+def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view: PeopleView) -> PlannedMerge:
+    """Plan to merge the versions or excerpts `other_refs` into the item `ref`.
 
-    If `others` is empty, merge all the item's current versions.
+    If `other_refs` is empty, merge all the item's current versions.
     """
-    held = find_item(db, ref)
-    item = held.record.item_id
+    target = find_item(db, ref)
+    item = target.record.item_id
     state = state_of(db, item)
     check_may_edit(state, view)
-    named = {one.record.id: one for one in (find_item(db, other) for other in others)}
-    if not others:
-        named = {one.record.id: one for one in held_versions(db, state.readable_versions) or [held]}
-    elif len(named) == 1 or all(one.record.item_id != item for one in named.values()):
-        named = {held.record.id: held, **named}
-    for version in named.values():
+    candidates = {version.record.id: version for version in (find_item(db, other) for other in other_refs)}
+    if not other_refs:
+        candidates = {
+            version.record.id: version for version in load_versions(db, state.readable_versions) or [target]
+        }
+    elif len(candidates) == 1 or all(version.record.item_id != item for version in candidates.values()):
+        candidates = {target.record.id: target, **candidates}
+    for version in candidates.values():
         check_not_late(state, version.record)
-    foreign = [one for one in named.values() if one.record.item_id != item]
+    foreign = [version for version in candidates.values() if version.record.item_id != item]
     history = recent_history(db, item)
     ancestry: Ancestry[Cid] = history
-    if foreign or any(body_of(one.record).derived_from for one in named.values()):
-        items = {item, *(one.record.item_id for one in foreign)}
-        ancestry = Ancestry({one.record.id: _written_from(one) for cid in items for one in versions(db, cid)})
-    for one in foreign:
-        _check_related(held, one, ancestry)
-        _check_readers(held, one, view.me)
-    ids = [cid for cid, one in named.items() if one.record.item_id == item]
-    merged = [one for cid, one in named.items() if cid in ancestry.newest([*ids, cid])]
+    if foreign or any(body_of(version.record).derived_from for version in candidates.values()):
+        items = {item, *(version.record.item_id for version in foreign)}
+        ancestry = Ancestry(
+            {version.record.id: _parents_of(version) for cid in items for version in versions(db, cid)}
+        )
+    for foreign_version in foreign:
+        _check_related(target, foreign_version, ancestry)
+        _check_readers(target, foreign_version, view.me)
+    own_ids = [cid for cid, version in candidates.items() if version.record.item_id == item]
+    merged = [version for cid, version in candidates.items() if cid in ancestry.newest([*own_ids, cid])]
     # A single one that is not current comes from a stranger: merging it means to take it over.
-    if len(merged) == 1 and (not others or merged[0].record.id in state.readable_versions):
+    if len(merged) == 1 and (not other_refs or merged[0].record.id in state.readable_versions):
         raise DomainError(
             ErrorCode.CONFLICT,
             "there is nothing to merge: "
-            + ("the current version has all of it" if others else "it has one current version"),
+            + ("the current version has all of it" if other_refs else "it has one current version"),
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)}),
         )
-    own = tuple(one for one in merged if one.record.item_id == item)
-    return Merging(
+    own = tuple(version for version in merged if version.record.item_id == item)
+    return PlannedMerge(
         state_of(db, item),
-        held,
+        target,
         own,
-        tuple(one for one in merged if one.record.item_id != item),
-        {one.record.id: number_of(db, one.record) for one in own},
-        plan_in(ancestry, [one.record.id for one in merged], lambda cid: (time_of(db, cid) or 0, cid)),
-        history.base_of([one.record.id for one in own]),
-        tuple(goes_on(state_of(db, one.record.item_id), one.record.id) for one in merged),
+        tuple(version for version in merged if version.record.item_id != item),
+        {version.record.id: number_of(db, version.record) for version in own},
+        plan_in(
+            ancestry, [version.record.id for version in merged], lambda cid: (time_of(db, cid) or 0, cid)
+        ),
+        history.base_of([version.record.id for version in own]),
+        tuple(
+            not_ended_or_erased(state_of(db, version.record.item_id), version.record.id) for version in merged
+        ),
     )
 
 
-def discarded_by(
+def find_discarded_versions(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: MergeRequest, me: AuthorId
 ) -> tuple[Sequence[str], Sequence[str]]:
     """Detect a merge request that keeps the current text as it is, and so discards the conflicting versions.
@@ -129,39 +139,49 @@ def discarded_by(
     if request.text is None or request.title is not None:
         return (), ()
     state = state_of(db, find_record(db, ref).record.item_id)
-    now = read_wording(db, files, state.text_merge) if state.text_merge.unmerged else None
-    named = {find_record(db, one).record.id for one in request.others} or set(state.readable_versions)
-    if now is None or not named <= set(state.readable_versions):
+    current = read_merged_text(db, files, state.text_merge) if state.text_merge.unmerged else None
+    named_ids = {find_record(db, other_ref).record.id for other_ref in request.others} or set(
+        state.readable_versions
+    )
+    if current is None or not named_ids <= set(state.readable_versions):
         return (), ()
-    if request.text not in (now.text, now.own_text(db, files, me)):
+    if request.text not in (current.text, current.with_hidden_comments(db, files, me)):
         return (), ()
-    beside = held_versions(db, named.intersection(state.text_merge.unmerged))
-    return [exact_ref(one.record) for one in now.versions], [exact_ref(one.record) for one in beside]
+    unmerged = load_versions(db, named_ids.intersection(state.text_merge.unmerged))
+    return [exact_ref(version.record) for version in current.versions], [
+        exact_ref(version.record) for version in unmerged
+    ]
 
 
-def merged_draft(
-    db: sqlite3.Connection, merging: Merging, text: str, title: str | None, texts: Callable[[Cid], str | None]
+def draft_merge(
+    db: sqlite3.Connection,
+    planned_merge: PlannedMerge,
+    text: str,
+    title: str | None,
+    get_text: Callable[[Cid], str | None],
 ) -> tuple[UnsignedVersion, tuple[str, ...]]:
     """Draft a new version with the merged `text`. Also return a warning if the versions' titles conflict.
 
-    `title` overrides the merged title. `texts` looks up a version's text by its id.
+    `title` overrides the merged title. `get_text` looks up a version's text by its id.
     """
-    own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
-    bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
+    own = sorted(planned_merge.own_versions, key=lambda version: (version.record.time, version.record.id))
+    bodies = [version.record.body for version in own if isinstance(version.record.body, Item)]
     newest, record = bodies[-1], own[-1].record
-    base = merging.base
-    merged_title, disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
+    base = planned_merge.base
+    merged_title, has_title_conflict = merge_values(
+        None if base is None else base.title, [body.title for body in bodies]
+    )
     notes: tuple[str, ...] = ()
     if all(
-        not (body.own_title or body.url) and is_made_of(body.title, texts(version.record.id) or "")
+        not (body.own_title or body.url) and is_made_of(body.title, get_text(version.record.id) or "")
         for version, body in zip(own, bodies, strict=True)
     ):
-        merged_title, disputed = title_after(merged_title, text), False
-    if disputed and title is None:
-        titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
+        merged_title, has_title_conflict = title_after(merged_title, text), False
+    if has_title_conflict and title is None:
+        titles = ", ".join(repr(old_title) for old_title in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
     parsed = ParsedContent(
-        kind=kind_after(merging.state, record),
+        kind=kind_after_edit(planned_merge.state, record),
         title=title or merged_title,
         is_title_given=bool(title) or any(body.own_title and body.title == merged_title for body in bodies),
         media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
@@ -169,30 +189,32 @@ def merged_draft(
         data=text.encode("utf-8", "replace"),
         size=len(text.encode("utf-8", "replace")),
         name=newest.name,
-        tags=merge_tags(() if base is None else base.tags, [one.tags for one in bodies]),
-        lang=merge_values(None if base is None else base.lang, [one.lang for one in bodies])[0],
+        tags=merge_tags(() if base is None else base.tags, [body.tags for body in bodies]),
+        lang=merge_values(None if base is None else base.lang, [body.lang for body in bodies])[0],
         dated=record.dated,
         url=newest.url,
         links=links_of(without_comments(text)),
     )
-    draft = draft_next(merging.state, record, parsed, replaced_with(db, [one.record.id for one in own]))
-    links = (*draft.fields.links, *(one.record.item_id for one in merging.others))
-    draft = replace(draft, audience=merging.audience, preconditions=merging.preconditions)
+    draft = draft_next_version(
+        planned_merge.state, record, parsed, find_replaced_ids(db, [version.record.id for version in own])
+    )
+    links = (*draft.fields.links, *(version.record.item_id for version in planned_merge.foreign_versions))
+    draft = replace(draft, audience=planned_merge.audience, preconditions=planned_merge.preconditions)
     return draft.with_fields(links=tuple(dict.fromkeys(links))), notes
 
 
-def _written_from(held: StoredRecord) -> tuple[Cid, ...]:
-    body = held.record.body
+def _parents_of(version: StoredRecord) -> tuple[Cid, ...]:
+    body = version.record.body
     origin = body.derived_from if isinstance(body, Item) else None
-    return held.record.replaces if origin is None else (*held.record.replaces, origin)
+    return version.record.replaces if origin is None else (*version.record.replaces, origin)
 
 
-def _check_related(held: StoredRecord, other: StoredRecord, ancestry: Ancestry[Cid]) -> None:
-    record, item = other.record, held.record.body
+def _check_related(target: StoredRecord, other: StoredRecord, ancestry: Ancestry[Cid]) -> None:
+    record, item = other.record, target.record.body
     if isinstance(record.body, Item) and isinstance(item, Item):
-        shared = ancestry.common([held.record.id], [record.id])
-        is_cutting = origin_of(record.body) == (held.record.item_id,)
-        if shared or is_cutting or origin_of(item) == (record.item_id,):
+        common_ancestors = ancestry.common([target.record.id], [record.id])
+        is_cutting = excerpt_source_ids(record.body) == (target.record.item_id,)
+        if common_ancestors or is_cutting or excerpt_source_ids(item) == (record.item_id,):
             return
     raise DomainError(
         ErrorCode.CONFLICT,
@@ -201,10 +223,10 @@ def _check_related(held: StoredRecord, other: StoredRecord, ancestry: Ancestry[C
     )
 
 
-def _check_readers(held: StoredRecord, other: StoredRecord, me: AuthorId) -> None:
+def _check_readers(target_version: StoredRecord, other: StoredRecord, me: AuthorId) -> None:
     """Refuse a merge that would show a text to more people than its author chose."""
     audience = other.record.audience or PUBLIC
-    target = held.record.audience or PUBLIC
+    target = target_version.record.audience or PUBLIC
     is_same_team = audience == target and name_in(target) is not None
     if audience == PUBLIC or target == PRIVATE or is_same_team:
         return

@@ -8,12 +8,12 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.places import KIND, Placement, placement_fields, read_placement
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.preconditions import goes_on
+from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 
 
-def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) -> UnsignedRecord:
+def draft_placement(db: sqlite3.Connection, state: ItemState, placement: Placement) -> UnsignedRecord:
     """Draft a `place` record, which moves an item to a folder, or into or out of the trash.
 
     The newest such change wins, so the record is dated after the previous one. It expires with the item.
@@ -26,12 +26,14 @@ def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) 
         extra=placement_fields(placement),
         expires=None if head is None else head.record.expires,
         after=state.position.time if placement.trash is None else state.trash.time,
-        preconditions=(goes_on(state),),
+        preconditions=(not_ended_or_erased(state),),
     )
 
 
-def trash_draft(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> UnsignedRecord:
+def draft_trashing(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> UnsignedRecord:
     """Draft the trashing of new heads. An item stays with the folder that it was trashed with."""
-    before = get(db, Cid(state.trash.id)) if state.is_trashed else None
-    was = read_placement(before.record) if before else Placement()
-    return place_draft(db, state, Placement(trash=heads, below=was.below, batch=was.batch))
+    old_trash_record = get(db, Cid(state.trash.id)) if state.is_trashed else None
+    old_placement = read_placement(old_trash_record.record) if old_trash_record else Placement()
+    return draft_placement(
+        db, state, Placement(trash=heads, below=old_placement.below, batch=old_placement.batch)
+    )

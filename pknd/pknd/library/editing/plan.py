@@ -18,9 +18,9 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.hidden_comments import stays_hidden
-from pknd.library.versions.editors import check_may_edit, check_not_ended, check_not_late, governs
-from pknd.library.versions.item_text import ItemText, held_versions, read_wording, text_of
-from pknd.library.versions.successors import kind_after, named_versions, replaced_with
+from pknd.library.versions.editors import check_may_edit, check_not_ended, check_not_late, controls_item
+from pknd.library.versions.item_text import ItemText, load_versions, merge_version_texts, read_merged_text
+from pknd.library.versions.successors import find_replaced_ids, find_versions_by_id, kind_after_edit
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import new_item_of
@@ -34,7 +34,7 @@ class SharedEdit:
 
     bases: tuple[Cid, ...]
     writers: tuple[AuthorId, ...]
-    draft: bytes
+    draft_field: bytes
     is_by_others: bool
     """Whether other people could type in the draft. The author names on their changes are not verified."""
 
@@ -43,139 +43,149 @@ class SharedEdit:
 class EditPlan:
     """Data needed to publish an edit.
 
-    `held` is the newest version that the edit builds on. `item` and `text` are the content before the edit,
-    merged if the edit builds on several concurrent versions.
+    `base_version` is the newest version that the edit builds on. `item` and `text` are the content before
+    the edit, merged if the edit builds on several concurrent versions.
     """
 
     state: ItemState
-    held: StoredRecord
+    base_version: StoredRecord
     item: Item
     text: str | None
     request: EditRequest
     replaces: tuple[Cid, ...]
     kind: ItemKind
-    shared: SharedEdit | None = None
+    shared_edit: SharedEdit | None = None
 
 
 def plan_edit(
     db: sqlite3.Connection,
     files: BlockFiles,
-    named: StoredRecord,
+    target: StoredRecord,
     state: ItemState,
     request: EditRequest,
     view: PeopleView,
-    shared: SharedEdit | None = None,
+    shared_edit: SharedEdit | None = None,
 ) -> EditPlan:
-    """Plan an edit of the version `named`: find the text that it starts from, and the versions it replaces.
+    """Plan an edit of the version `target`: find the text that it starts from, and the versions it replaces.
 
     Raises:
         DomainError: there is no such version, restoring it changes nothing, or the user may not edit it.
     """
-    _check(db, named, state, request, view)
-    is_current = state.is_current(named.record.id) and not request.restore
-    if seen := request.shown or (() if request.base is None else (request.base,)):
-        bases = named_versions(db, state.item, seen)
-        base = text_of(db, files, bases)
+    _check_edit(db, target, state, request, view)
+    is_current = state.is_current(target.record.id) and not request.restore
+    if base_refs := request.shown or (() if request.base is None else (request.base,)):
+        bases = find_versions_by_id(db, state.item, base_refs)
+        base = merge_version_texts(db, files, bases)
         # A shared draft goes on without the changes from outside, so its next version would undo them.
-        if base is not None and request.shown and not request.restore and shared is None:
-            request, base = _rebased(db, files, request, base, state, view.me)
+        if base is not None and request.shown and not request.restore and shared_edit is None:
+            request, base = _rebase_edit(db, files, request, base, state, view.me)
         replaced = (
-            list(shared.bases) if shared else [one.record.id for one in (base.versions if base else bases)]
+            list(shared_edit.bases)
+            if shared_edit
+            else [version.record.id for version in (base.versions if base else bases)]
         )
     elif is_current:
-        base = read_wording(db, files, state.text_merge)
-        bases = held_versions(db, state.text_merge.merged[:1] if base is None else base.ids)
-        replaced = [one.record.id for one in bases]
+        base = read_merged_text(db, files, state.text_merge)
+        bases = load_versions(db, state.text_merge.merged[:1] if base is None else base.ids)
+        replaced = [version.record.id for version in bases]
     else:
-        bases, base = [named], text_of(db, files, [named])
+        bases, base = [target], merge_version_texts(db, files, [target])
         # An edit of an earlier version replaces the current text. A restore discards the heads beside it too.
-        is_beside = named.record.id in state.readable_versions and not request.restore
+        is_readable_head = target.record.id in state.readable_versions and not request.restore
         current = state.readable_versions if request.restore else state.text_merge.merged
-        replaced = [named.record.id] if is_beside or not current else list(current)
-    held = bases[0] if base is None else base.versions[0]
-    item = body_of(held.record)
+        replaced = [target.record.id] if is_readable_head or not current else list(current)
+    base_version = bases[0] if base is None else base.versions[0]
+    item = body_of(base_version.record)
     if base is not None:
         item = replace(item, title=base.title, tags=base.tags)
         if len(base.versions) > 1 and request.text is None and request.path is None:
-            request = replace(request, text=base.own_text(db, files, view.me))
-    kind = ItemKind(request.kind or kind_after(state, held.record))
+            request = replace(request, text=base.with_hidden_comments(db, files, view.me))
+    kind = ItemKind(request.kind or kind_after_edit(state, base_version.record))
     return EditPlan(
         state,
-        held,
+        base_version,
         item,
         None if base is None else base.text,
         request,
-        replaced_with(db, replaced),
+        find_replaced_ids(db, replaced),
         kind,
-        shared,
+        shared_edit,
     )
 
 
-def _check(
-    db: sqlite3.Connection, named: StoredRecord, state: ItemState, request: EditRequest, view: PeopleView
+def _check_edit(
+    db: sqlite3.Connection, target: StoredRecord, state: ItemState, request: EditRequest, view: PeopleView
 ) -> None:
-    if not isinstance(named.record.body, Item):
+    if not isinstance(target.record.body, Item):
         raise DomainError(
-            ErrorCode.CONFLICT, f"a {named.record.kind} cannot be edited", "name a page or file"
+            ErrorCode.CONFLICT, f"a {target.record.kind} cannot be edited", "name a page or file"
         )
-    if not request.restore and (new := new_item_of(db, state.item)) is not None:
+    if not request.restore and (successor := new_item_of(db, state.item)) is not None:
         raise DomainError(
-            ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
+            ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(successor)})
         )
     check_not_ended(state)
     check_may_edit(state, view)
     # A restore is the cure for a level that a writer has made up.
-    is_cure = request.restore and governs(state, view) and not is_level_proven(db, state)
-    if not is_cure and (request.restore or not (request.shown or request.base)):
-        check_not_late(state, named.record)
-    if request.kind not in (None, state.kind) and not governs(state, view):
+    repairs_level = request.restore and controls_item(state, view) and not is_level_proven(db, state)
+    if not repairs_level and (request.restore or not (request.shown or request.base)):
+        check_not_late(state, target.record)
+    if request.kind not in (None, state.kind) and not controls_item(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
-    if request.kind not in (None, state.kind) and (is_enclosure(named.record) or is_kept_note(named.record)):
+    if request.kind not in (None, state.kind) and (
+        is_enclosure(target.record) or is_kept_note(target.record)
+    ):
         problem = "the note of an answer stays a note, so that it keeps its credit and goes with the answer"
         raise DomainError(ErrorCode.CONFLICT, problem, "link to it from a page")
     if request.onward and (state.kind != ItemKind.QUESTION or state.owner != view.me):
         raise DomainError(ErrorCode.CONFLICT, "only the person who asks can allow passing a question on")
-    if request.onward and referral_in(named.record):
+    if request.onward and referral_in(target.record):
         raise DomainError(ErrorCode.CONFLICT, "a question that you passed on cannot go further")
     if request == EditRequest(restore=True) and not state.is_trashed:
-        now = [_said(one) for one in held_versions(db, state.readable_versions)]
-        if now == [_said(named)]:
+        current_bodies = [_comparable_body(head) for head in load_versions(db, state.readable_versions)]
+        if current_bodies == [_comparable_body(target)]:
             step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
             raise DomainError(ErrorCode.CONFLICT, "the current version says the same already", step)
 
 
-def _said(held: StoredRecord) -> Item:
+def _comparable_body(version: StoredRecord) -> Item:
     """Return a version's body without bookkeeping fields, such as the owner, to compare content."""
     return replace(
-        body_of(held.record), owner=None, formerly=None, placed=None, writers=(), draft=None, cleaned=None
+        body_of(version.record), owner=None, formerly=None, placed=None, writers=(), draft=None, cleaned=None
     )
 
 
-def _rebased(
+def _rebase_edit(
     db: sqlite3.Connection,
     files: BlockFiles,
     request: EditRequest,
-    then: ItemText,
+    opened: ItemText,
     state: ItemState,
     me: AuthorId,
 ) -> tuple[EditRequest, ItemText]:
-    """Merge an edit with the changes that arrived while the user was editing. `then` is the text they opened.
+    """Merge an edit with the changes that arrived while the user was editing.
 
-    Return the updated request and the current text. On a conflict, return `request` and `then` unchanged.
+    `opened` is the text they opened.
+
+    Return the updated request and the current text. On a conflict, return `request` and `opened` unchanged.
     The edit then becomes a concurrent version, and readers see both wordings.
     """
-    if then.ids == state.text_merge.merged or request.path is not None:
-        return request, then
-    if not set(state.late_versions).isdisjoint(then.ids):
+    if opened.ids == state.text_merge.merged or request.path is not None:
+        return request, opened
+    if not set(state.late_versions).isdisjoint(opened.ids):
         # The edit may have copied erased words. It is late too, and becomes a draft.
-        return request, then
-    if (now := read_wording(db, files, state.text_merge)) is None:
-        return request, then
-    before = then.own_text(db, files, me)
-    sides = (before, now.own_text(db, files, me), before if request.text is None else request.text)
+        return request, opened
+    if (current := read_merged_text(db, files, state.text_merge)) is None:
+        return request, opened
+    opened_text = opened.with_hidden_comments(db, files, me)
+    sides = (
+        opened_text,
+        current.with_hidden_comments(db, files, me),
+        opened_text if request.text is None else request.text,
+    )
     text = merge_cleanly(*sides)
-    if text is None or not stays_hidden(text, sides[1:], now.media_type):
-        return request, then
-    title, _ = merge_values(then.title, [now.title, request.title or then.title])
-    tags = None if request.tags is None else merge_tags(then.tags, [now.tags, request.tags])
-    return replace(request, text=text, title=request.title and title, tags=tags), now
+    if text is None or not stays_hidden(text, sides[1:], current.media_type):
+        return request, opened
+    title, _ = merge_values(opened.title, [current.title, request.title or opened.title])
+    tags = None if request.tags is None else merge_tags(opened.tags, [current.tags, request.tags])
+    return replace(request, text=text, title=request.title and title, tags=tags), current

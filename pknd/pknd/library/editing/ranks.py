@@ -9,44 +9,51 @@ from typing import TypeAlias
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import MAX_RANK_BYTES
 
-Key: TypeAlias = Cid | str
+EntryKey: TypeAlias = Cid | str
 """An item's id, or a folder's path."""
 _DIGITS = digits + ascii_lowercase
 _BASE = len(_DIGITS)
 
 
-def new_ranks(
-    order: Sequence[Key],
-    ranks: Mapping[Key, str | None],
-    moved: Container[Key],
-    may_rank: Callable[[Key], bool],
-) -> dict[Key, str] | None:
+def compute_ranks(
+    order: Sequence[EntryKey],
+    ranks: Mapping[EntryKey, str | None],
+    moved: Container[EntryKey],
+    may_rank: Callable[[EntryKey], bool],
+) -> dict[EntryKey, str] | None:
     """Compute new sort keys (ranks) so that a folder's entries sort as in `order`. Return the changed ranks.
 
     `moved` are the entries that the user moved. Unranked entries sort last, so those before them get a rank.
     `may_rank` tells whether an entry's rank may change. Return None if no rank fits between two fixed ones.
     """
-    now = {key: None if key in moved else ranks.get(key) for key in order}
-    last = max((at for at, key in enumerate(order) if key in moved), default=-1)
-    row = [key for at, key in enumerate(order) if now[key] or (at <= last and may_rank(key))]
-    found: dict[Key, str] = {}
-    for at, key in enumerate(row):
-        start = end = at
-        while now[key] is None:
-            while end < len(row) and now[row[end]] is None:
+    current_ranks = {key: None if key in moved else ranks.get(key) for key in order}
+    last_moved = max((index for index, key in enumerate(order) if key in moved), default=-1)
+    ranked_keys = [
+        key
+        for index, key in enumerate(order)
+        if current_ranks[key] or (index <= last_moved and may_rank(key))
+    ]
+    assigned: dict[EntryKey, str] = {}
+    for index, key in enumerate(ranked_keys):
+        start = end = index
+        while current_ranks[key] is None:
+            while end < len(ranked_keys) and current_ranks[ranked_keys[end]] is None:
                 end += 1
-            low, high = now[row[start - 1]] if start else None, now[row[end]] if end < len(row) else None
-            if spread := ranks_between(low, high, end - start):
-                fresh = dict(zip(row[start:end], spread, strict=True))
-                found.update(fresh)
-                now.update(fresh)
-            elif end < len(row) and may_rank(row[end]):
+            low, high = (
+                current_ranks[ranked_keys[start - 1]] if start else None,
+                current_ranks[ranked_keys[end]] if end < len(ranked_keys) else None,
+            )
+            if gap_ranks := ranks_between(low, high, end - start):
+                gap_assignments = dict(zip(ranked_keys[start:end], gap_ranks, strict=True))
+                assigned.update(gap_assignments)
+                current_ranks.update(gap_assignments)
+            elif end < len(ranked_keys) and may_rank(ranked_keys[end]):
                 end += 1
-            elif start and may_rank(row[start - 1]):
+            elif start and may_rank(ranked_keys[start - 1]):
                 start -= 1
             else:
                 return None
-    return {key: rank for key, rank in found.items() if rank != ranks.get(key)}
+    return {key: rank for key, rank in assigned.items() if rank != ranks.get(key)}
 
 
 def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
@@ -55,16 +62,19 @@ def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
     A key is the digits of a base-36 fraction, so "i" is 0.5. A bound of None means no limit on that side.
     """
     for width in range(1, MAX_RANK_BYTES + 1):
-        first = _number(low or "", width)
-        end = _BASE**width if high is None else _number(high, width) + (len(high) > width)
+        first = _rank_to_number(low or "", width)
+        end = _BASE**width if high is None else _rank_to_number(high, width) + (len(high) > width)
         if end - first > count:
-            return [_rank(first + (end - first) * at // (count + 1), width) for at in range(1, count + 1)]
+            return [
+                _number_to_rank(first + (end - first) * index // (count + 1), width)
+                for index in range(1, count + 1)
+            ]
     return []
 
 
-def _number(rank: str, width: int) -> int:
+def _rank_to_number(rank: str, width: int) -> int:
     return int(rank[:width].ljust(width, "0"), _BASE)
 
 
-def _rank(number: int, width: int) -> str:
+def _number_to_rank(number: int, width: int) -> str:
     return "".join(_DIGITS[number // _BASE**place % _BASE] for place in reversed(range(width))).rstrip("0")

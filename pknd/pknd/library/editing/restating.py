@@ -14,13 +14,13 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.publishing.revisions import draft_next
-from pknd.library.versions.item_text import read_wording
-from pknd.library.versions.successors import kind_after, replaced_with
+from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.versions.item_text import read_merged_text
+from pknd.library.versions.successors import find_replaced_ids, kind_after_edit
 from pknd.storage.store.contents.files import BlockFiles
 
 
-def restated(
+def draft_current_text(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
 ) -> UnsignedVersion | None:
     """Draft a version that saves the merged text of an item's concurrent versions, exactly as readers see it.
@@ -28,28 +28,28 @@ def restated(
     `discarded` are further versions to supersede, without keeping their changes.
     Return None if the item is not a text, or if publishing would alter the text.
     """
-    now = read_wording(db, files, state.text_merge)
-    if now is None or now.ids != state.text_merge.merged:
+    current = read_merged_text(db, files, state.text_merge)
+    if current is None or current.ids != state.text_merge.merged:
         return None
-    record, text = now.versions[0].record, now.own_text(db, files, me)
+    record, text = current.versions[0].record, current.with_hidden_comments(db, files, me)
     # Between conflict markers, code can look like a hidden comment, which publishing would remove.
-    if without_comments(text, now.media_type) != now.text:
+    if without_comments(text, current.media_type) != current.text:
         return None
     item, data = body_of(record), text.encode("utf-8", "replace")
     parsed = ParsedContent(
-        kind_after(state, record),
-        now.title,
-        now.media_type,
+        kind_after_edit(state, record),
+        current.title,
+        current.media_type,
         text=text,
         data=data,
         size=len(data),
         name=item.name,
-        tags=now.tags,
+        tags=current.tags,
         lang=item.lang,
         dated=record.dated,
         url=item.url,
-        links=links_of(now.text),
+        links=links_of(current.text),
     )
-    draft = draft_next(state, record, parsed, replaced_with(db, (*now.ids, *discarded)))
-    is_by_others = any(one.record.author != me for one in now.versions)
+    draft = draft_next_version(state, record, parsed, find_replaced_ids(db, (*current.ids, *discarded)))
+    is_by_others = any(version.record.author != me for version in current.versions)
     return replace(draft, is_by_others=is_by_others, preconditions=(same_heads(state),))

@@ -23,27 +23,33 @@ from pkn_protocol.text.differences import unified_diff
 from pknd.base.errors import DomainError
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.secret_check import check_secret
-from pknd.library.editing.accepting import Accepting
-from pknd.library.editing.cut import capture_cutting, cutting_draft
+from pknd.library.editing.accepting import SuggestionDecider
+from pknd.library.editing.cut import capture_cutting, draft_cutting
 from pknd.library.editing.item_service import ItemService
-from pknd.library.editing.merge import Merging, discarded_by, merged_draft, plan_merge
-from pknd.library.editing.restating import restated
-from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.preconditions import goes_on
+from pknd.library.editing.merge import PlannedMerge, draft_merge, find_discarded_versions, plan_merge
+from pknd.library.editing.restating import draft_current_text
+from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.references import (
     exact_ref,
     find_item,
+    find_previous_version,
     find_record,
     find_version,
     find_with_state,
-    version_before,
 )
 from pknd.library.versions.editors import check_may_edit
-from pknd.library.versions.history import version_of
-from pknd.library.versions.item_text import held_versions
-from pknd.library.versions.texts import MissingText, VersionTexts, check_marks, compared, known_text
+from pknd.library.versions.history import describe_version
+from pknd.library.versions.item_text import load_versions
+from pknd.library.versions.texts import (
+    MissingText,
+    VersionTextLoader,
+    check_no_conflict_marks,
+    compare_in_thread,
+    make_text_lookup,
+)
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
@@ -54,7 +60,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
 
-class Editing:
+class EditingService:
     """Service that merges, excerpts and compares versions, and decides on suggestions."""
 
     def __init__(
@@ -70,51 +76,65 @@ class Editing:
         self._items = items
         self._people = people
         self._config = config
-        self.accepting = Accepting(env, publisher, items)
+        self.suggestions = SuggestionDecider(env, publisher, items)
 
     async def decline(self, ref: str) -> Comment:
-        return await self.accepting.decline(ref)
+        return await self.suggestions.decline(ref)
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
         """Merge versions of an item, or accept a suggestion. If they conflict, write nothing."""
         me, store = self._env.keys.author, self._env.store
-        kept, discarded = await store.read(lambda db: discarded_by(db, store.files, ref, request, me))
+        kept_refs, discarded = await store.read(
+            lambda db: find_discarded_versions(db, store.files, ref, request, me)
+        )
         if discarded:
             published = await self.discard(ref, discarded)
-            return Merged(published.item, (*kept, *discarded), published=published)
-        named = await store.read(
-            lambda db: {one: find_record(db, one).record for one in (ref, *request.others)}
+            return Merged(published.item, (*kept_refs, *discarded), published=published)
+        records_by_ref = await store.read(
+            lambda db: {named_ref: find_record(db, named_ref).record for named_ref in (ref, *request.others)}
         )
-        comments = [one for one, record in named.items() if record.kind == "comment"]
+        comment_refs = [named_ref for named_ref, record in records_by_ref.items() if record.kind == "comment"]
         # A suggestion outlasts a change of readers.
-        if len({named[one].id for one in comments}) == 1 and await store.read(
-            lambda db: present_id(db, named[comments[0]].item_id) == present_id(db, named[ref].item_id)
+        if len({records_by_ref[comment_ref].id for comment_ref in comment_refs}) == 1 and await store.read(
+            lambda db: (
+                present_id(db, records_by_ref[comment_refs[0]].item_id)
+                == present_id(db, records_by_ref[ref].item_id)
+            )
         ):
-            rest = replace(request, others=tuple(one for one in request.others if one not in comments))
-            return await self.accepting.accept(comments[0], rest, timeout_s=timeout_s)
-        merging, texts, merged = await self._planned(ref, request.others, timeout_s)
-        item = cid_text(merging.held.record.item_id)
+            without_comment_refs = replace(
+                request,
+                others=tuple(other_ref for other_ref in request.others if other_ref not in comment_refs),
+            )
+            return await self.suggestions.accept(comment_refs[0], without_comment_refs, timeout_s=timeout_s)
+        planned_merge, texts, merged_refs = await self._prepare_merge(ref, request.others, timeout_s)
+        item = cid_text(planned_merge.target.record.item_id)
         text = request.text
         if text is None:
-            for one in merging.others:
-                await _add_left_out(texts, one, merging.cut_from(one))
-            found = await self._merged(merging, texts)
-            if found.merged.conflicts:
-                return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
-            text = found.merged.text
+            for foreign_version in planned_merge.foreign_versions:
+                await _expand_cutting(texts, foreign_version, planned_merge.cutting_source(foreign_version))
+            result = await self._merge_texts(planned_merge, texts)
+            if result.merged.conflicts:
+                return Merged(item, merged_refs, result.merged.conflicts, result.merged.text, result.is_based)
+            text = result.merged.text
         else:
-            await asyncio.to_thread(check_secret, None, text, merging.audience)
-            check_marks(text, [texts.known.get(one.record.id) or "" for one in merging.versions])
-        shared = text
-        written = await store.read(lambda db: with_earlier_comments(db, store.files, merging.own, shared, me))
-        draft, notes = await store.read(
-            lambda db: merged_draft(db, merging, written, request.title, texts.known.get)
+            await asyncio.to_thread(check_secret, None, text, planned_merge.audience)
+            check_no_conflict_marks(
+                text, [texts.loaded.get(version.record.id) or "" for version in planned_merge.versions]
+            )
+        published_text = text
+        full_text = await store.read(
+            lambda db: with_earlier_comments(db, store.files, planned_merge.own_versions, published_text, me)
         )
-        [made] = await self._publisher.publish([draft])
+        draft, notes = await store.read(
+            lambda db: draft_merge(db, planned_merge, full_text, request.title, texts.loaded.get)
+        )
+        [signed_draft] = await self._publisher.publish([draft])
         return Merged(
             item,
-            merged,
-            published=await self._items.told(made.record, lambda _: (*notes_on(draft.parsed), *notes)),
+            merged_refs,
+            published=await self._items.build_publish_reply(
+                signed_draft.record, lambda _: (*content_warnings(draft.parsed), *notes)
+            ),
         )
 
     async def discard(self, ref: str, others: Sequence[str]) -> Published:
@@ -124,120 +144,148 @@ class Editing:
         def plan(db: sqlite3.Connection) -> UnsignedVersion | tuple[StoredRecord, EditRequest]:
             state = state_of(db, find_item(db, ref).record.item_id)
             check_may_edit(state, view)
-            named = [find_item(db, one).record.id for one in others]
-            if not set(named) <= set(state.text_merge.unmerged):
+            discarded_ids = [find_item(db, other_ref).record.id for other_ref in others]
+            if not set(discarded_ids) <= set(state.text_merge.unmerged):
                 step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
                 raise DomainError(ErrorCode.CONFLICT, "there is no such version beside the current one", step)
-            if (draft := restated(db, store.files, state, view.me, named)) is not None:
+            if (draft := draft_current_text(db, store.files, state, view.me, discarded_ids)) is not None:
                 return draft
             if len(state.text_merge.merged) > 1:
                 raise DomainError(
                     ErrorCode.TOO_LARGE, "its versions are too different", "restore one of them"
                 )
-            kept, *gone = held_versions(db, (*state.text_merge.merged, *named))
+            kept_version, *discarded = load_versions(db, (*state.text_merge.merged, *discarded_ids))
             # An edit of several files starts from the newest. A restore discards all files beside one.
-            is_newest = all(one.record.time < kept.record.time for one in gone)
-            shown = tuple(cid_text(one.record.id) for one in (kept, *gone)) if is_newest else ()
-            return kept, EditRequest(restore=True, shown=shown)
+            is_newest = all(version.record.time < kept_version.record.time for version in discarded)
+            shown = (
+                tuple(cid_text(version.record.id) for version in (kept_version, *discarded))
+                if is_newest
+                else ()
+            )
+            return kept_version, EditRequest(restore=True, shown=shown)
 
         planned = await store.read(plan)
         if not isinstance(planned, UnsignedVersion):
             return await self._items.edit(exact_ref(planned[0].record), planned[1])
-        [made] = await self._publisher.publish([planned])
-        return await self._items.told(made.record, ())
+        [signed_draft] = await self._publisher.publish([planned])
+        return await self._items.build_publish_reply(signed_draft.record, ())
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish an excerpt of an item as the user's own item, with a link to its origin."""
         store, default = self._env.store, self._config.config.default_audience
-        held, state = await store.read(lambda db: find_with_state(db, ref))
+        original, state = await store.read(lambda db: find_with_state(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
-        parsed = await asyncio.to_thread(capture_cutting, held, request)
-        parsed = with_circle(parsed, self._people.view, request.audience)
+        parsed = await asyncio.to_thread(capture_cutting, original, request)
+        parsed = with_stated_audience(parsed, self._people.view, request.audience)
         draft, notes = await asyncio.to_thread(
-            cutting_draft, held, state, parsed, request, people=self._people.view, default=default
+            draft_cutting,
+            original,
+            state,
+            parsed,
+            request,
+            people=self._people.view,
+            default_audience=default,
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
-        [made] = await self._publisher.publish(
-            [replace(draft, preconditions=(goes_on(state, held.record.id),))]
+        [signed_draft] = await self._publisher.publish(
+            [replace(draft, preconditions=(not_ended_or_erased(state, original.record.id),))]
         )
-        return await self._items.told(made.record, lambda _: (*notes_on(parsed), *notes))
+        return await self._items.build_publish_reply(
+            signed_draft.record, lambda _: (*content_warnings(parsed), *notes)
+        )
 
-    async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
+    async def compare_versions(
+        self, ref: str, before: str | None, after: str | None, *, timeout_s: float
+    ) -> Changes:
         """Compare two versions of an item. By default, compare the current one with the one before."""
 
         def find(db: sqlite3.Connection) -> tuple[StoredRecord, StoredRecord, dict[Cid, int], ItemState]:
-            held = find_item(db, ref)
-            new = held if after is None else find_version(db, held, after)
-            old = version_before(db, new) if before is None else find_version(db, held, before)
-            numbers = {one.record.id: number_of(db, one.record) for one in (old, new)}
-            return old, new, numbers, state_of(db, held.record.item_id)
+            current = find_item(db, ref)
+            new = current if after is None else find_version(db, current, after)
+            old = find_previous_version(db, new) if before is None else find_version(db, current, before)
+            numbers = {version.record.id: number_of(db, version.record) for version in (old, new)}
+            return old, new, numbers, state_of(db, current.record.item_id)
 
         old, new, numbers, state = await self._env.store.read(find)
-        texts = VersionTexts(self._env, self._items.contents, timeout_s)
-        one, other = await texts.need(old), await texts.need(new)
-        shapes = [version_of(held, numbers[held.record.id], state, self._people.view) for held in (old, new)]
-        names = tuple(f"version {shape.number}" for shape in shapes)
-        diff = await compared(partial(unified_diff, one, other, (names[0], names[1])))
-        tags = [held.record.body.tags if isinstance(held.record.body, Item) else () for held in (old, new)]
-        paths = [held.record.body.path if isinstance(held.record.body, Item) else None for held in (old, new)]
+        texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
+        old_text, new_text = await texts.load(old), await texts.load(new)
+        descriptions = [
+            describe_version(version, numbers[version.record.id], state, self._people.view)
+            for version in (old, new)
+        ]
+        names = tuple(f"version {shape.number}" for shape in descriptions)
+        diff = await compare_in_thread(partial(unified_diff, old_text, new_text, (names[0], names[1])))
+        tags = [
+            version.record.body.tags if isinstance(version.record.body, Item) else ()
+            for version in (old, new)
+        ]
+        paths = [
+            version.record.body.path if isinstance(version.record.body, Item) else None
+            for version in (old, new)
+        ]
         return Changes(
             cid_text(old.record.item_id),
-            shapes[0],
-            shapes[1],
+            descriptions[0],
+            descriptions[1],
             diff,
             tuple(tag for tag in tags[1] if tag not in tags[0]),
             tuple(tag for tag in tags[0] if tag not in tags[1]),
             moved_to=paths[1] if (paths[0] or TOP) != paths[1] else None,
         )
 
-    async def _planned(
+    async def _prepare_merge(
         self, ref: str, others: tuple[str, ...], timeout_s: float
-    ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
+    ) -> tuple[PlannedMerge, VersionTextLoader, tuple[str, ...]]:
         """Plan to merge `others` into the item `ref`. Return the plan, version texts and references."""
-        merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._people.view))
-        texts = VersionTexts(self._env, self._items.contents, timeout_s)
-        for one in merging.versions:
-            await texts.need(one)
-        _check_new(merging, texts)
-        merged = tuple(exact_ref(one.record) for one in merging.versions)
-        return merging, texts, merged
+        planned_merge = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._people.view))
+        texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
+        for version in planned_merge.versions:
+            await texts.load(version)
+        _check_adds_lines(planned_merge, texts)
+        merged_refs = tuple(exact_ref(version.record) for version in planned_merge.versions)
+        return planned_merge, texts, merged_refs
 
-    async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:
+    async def _merge_texts(self, planned_merge: PlannedMerge, texts: VersionTextLoader) -> MergedVersions:
         view = self._people.view
 
-        def name(cid: Cid) -> str:
-            held = next(one for one in merging.versions if one.record.id == cid)
-            number = merging.numbers.get(cid)
-            author = "you" if held.record.author == view.me else view.name(held.record.author)[0]
-            plain = " ".join("".join(char for char in author if char.isprintable()).split())
-            return f"{'cutting' if number is None else f'version {number}'} by {plain}"
+        def version_label(cid: Cid) -> str:
+            version = next(candidate for candidate in planned_merge.versions if candidate.record.id == cid)
+            number = planned_merge.numbers.get(cid)
+            author = "you" if version.record.author == view.me else view.name(version.record.author)[0]
+            printable_author = " ".join("".join(char for char in author if char.isprintable()).split())
+            return f"{'cutting' if number is None else f'version {number}'} by {printable_author}"
 
-        work = partial(run_merge, merging.plan, known_text(texts.known), name)
+        work = partial(run_merge, planned_merge.plan, make_text_lookup(texts.loaded), version_label)
         while True:
             try:
-                return await compared(work)
+                return await compare_in_thread(work)
             except MissingText as missing:
-                await texts.look_for(missing.cid)
+                await texts.try_load(missing.cid)
 
 
-def _check_new(merging: Merging, texts: VersionTexts) -> None:
+def _check_adds_lines(planned_merge: PlannedMerge, texts: VersionTextLoader) -> None:
     """Refuse a merge that would add no new line to the item."""
-    if not merging.others or len(merging.own) > 1:
+    if not planned_merge.foreign_versions or len(planned_merge.own_versions) > 1:
         return
-    whole = texts.known[merging.own[0].record.id] or ""
-    if all(has_lines(whole, texts.known[one.record.id] or "") for one in merging.others):
+    own_text = texts.loaded[planned_merge.own_versions[0].record.id] or ""
+    if all(
+        has_lines(own_text, texts.loaded[version.record.id] or "")
+        for version in planned_merge.foreign_versions
+    ):
         raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: it has all of it already")
 
 
-async def _add_left_out(texts: VersionTexts, cutting: StoredRecord, origin: Cid | None) -> None:
+async def _expand_cutting(texts: VersionTextLoader, cutting: StoredRecord, origin: Cid | None) -> None:
     """Replace an edited excerpt's entry in `texts` by the whole source text, with the excerpt's edits in it.
 
     `cutting` is the excerpt, and `origin` is the id of the version that it was taken from.
     """
     # Otherwise a merge would take the lines outside the excerpt as deleted.
     if origin is not None:
-        await texts.look_for(origin)
-        whole, part = texts.known[origin], texts.known[cutting.record.id]
-        if whole is not None and part is not None:
-            texts.known[cutting.record.id] = await compared(partial(with_left_out, whole, part))
+        await texts.try_load(origin)
+        source_text, excerpt = texts.loaded[origin], texts.loaded[cutting.record.id]
+        if source_text is not None and excerpt is not None:
+            texts.loaded[cutting.record.id] = await compare_in_thread(
+                partial(with_left_out, source_text, excerpt)
+            )

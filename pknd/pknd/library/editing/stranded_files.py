@@ -8,36 +8,36 @@ from dataclasses import replace
 
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
-from pknd.library.links.targets import named_item
+from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import is_only_attached
-from pknd.library.publishing.uploads import names_in
+from pknd.library.publishing.uploads import linked_file_names
 from pknd.storage.store.private_drafts import Cause, private_drafts, put_private_draft
 from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.links import linking_items
 from pknd.storage.store.records.states import state_of
 
 
-def stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[Cid, ItemState]:
+def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[Cid, ItemState]:
     """Map the ids in a moved page's drafts to the user's attachments that lack the page's readers."""
-    found = {}
+    stranded = {}
     for draft in private_drafts(db, page):
         if draft.cause is not Cause.MOVED or draft.base is None:
             continue
-        start = draft.base.content.text if draft.base.content else ""
-        for named in ids_in(draft.present.text) - ids_in(start):
-            file = state_of(db, present_id(db, named))
+        base_text = draft.base.content.text if draft.base.content else ""
+        for linked_id in linked_ids_in(draft.present.text) - linked_ids_in(base_text):
+            file = state_of(db, present_id(db, linked_id))
             is_own = file.owner == me and len(file.heads) == 1 and is_only_attached(db, file)
-            is_used = linking_items(db, named) or linking_items(db, file.item)
+            is_used = linking_items(db, linked_id) or linking_items(db, file.item)
             if is_own and not is_used and file.audience != state_of(db, page).audience:
-                found[named] = file
-    return found
+                stranded[linked_id] = file
+    return stranded
 
 
-def ids_in(text: str) -> set[Cid]:
-    return {item for link in names_in(text) if (item := named_item(link))}
+def linked_ids_in(text: str) -> set[Cid]:
+    return {item for link in linked_file_names(text) if (item := item_id_in_link(link))}
 
 
-def with_copies(text: str, copies: Mapping[Cid, Cid]) -> str:
+def link_to_copies(text: str, copies: Mapping[Cid, Cid]) -> str:
     for file, copy in copies.items():
         text = text.replace(cid_text(file), cid_text(copy))
     return text
@@ -49,5 +49,5 @@ def relink_drafts(db: sqlite3.Connection, page: Cid, copies: Mapping[Cid, Cid]) 
     readers = state_of(db, page).audience
     copies = {file: copy for file, copy in copies.items() if state_of(db, copy).audience == readers}
     for draft in private_drafts(db, page):
-        present = replace(draft.present, text=with_copies(draft.present.text, copies))
+        present = replace(draft.present, text=link_to_copies(draft.present.text, copies))
         put_private_draft(db, replace(draft, present=present))

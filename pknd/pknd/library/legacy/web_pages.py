@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.search.bookmarks import has_page
-from pknd.library.publishing.gate import UnsignedRecord, page_drafts
+from pknd.library.publishing.gate import UnsignedRecord, web_page_drafts
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import with_web_page
@@ -25,24 +25,27 @@ from pknd.storage.store.settings import DEVICE
 async def convert_web_pages(env: Environment, publisher: Publisher) -> None:
     if await env.store.read(lambda db: removed_at(db, env.keys.author, env.keys.device)) is None:
         for (item,) in await env.store.read(lambda db: db.execute("SELECT item FROM web_page").fetchall()):
-            await publisher.commit_plan(partial(_plan, item=item))
+            await publisher.commit_plan(partial(_plan_conversion, item=item))
 
 
-def _plan(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:
+def _plan_conversion(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:
     row = db.execute("SELECT text FROM web_page WHERE item = ?", (item,)).fetchone()
-    clips = [held.record for held in versions(db, item) if has_page(held.record)]
-    if row is None or not clips:
+    versions_with_page = [version.record for version in versions(db, item) if has_page(version.record)]
+    if row is None or not versions_with_page:
         return []
 
-    def fit(version: Record) -> tuple[bool, bool]:
+    def match_score(version: Record) -> tuple[bool, bool]:
         body = body_of(version)
         return with_web_page(body, row[0]).page_sketch == body.page_sketch, version.by == DEVICE.get(db)
 
     # Another device may have saved a later text.
-    newest = max(clips, key=fit)
-    first, *others = page_drafts(newest, SavedPage(row[0]))
+    best_version = max(versions_with_page, key=match_score)
+    first, *others = web_page_drafts(best_version, SavedPage(row[0]))
 
-    def forget(db: sqlite3.Connection) -> None:
+    def delete_row(db: sqlite3.Connection) -> None:
         db.execute("DELETE FROM web_page WHERE item = ?", (item,))
 
-    return [replace(first, in_transaction=forget, preconditions=[same_heads(state_of(db, item))]), *others]
+    return [
+        replace(first, in_transaction=delete_row, preconditions=[same_heads(state_of(db, item))]),
+        *others,
+    ]

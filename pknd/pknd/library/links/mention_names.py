@@ -16,23 +16,23 @@ from pknd.formats.capture.syntax.at_signs import NAME_END, at_signs
 from pknd.social.trust.member_names import folded
 from pknd.social.trust.view import PeopleView
 
-KEY_CHARS = 6
+KEY_SUFFIX_CHARS = 6
 """Length of the key suffix that tells two people of one name apart: `@Anna#x7Kq2b`."""
-_NAME_CHARS = 128
-_KEY = re.compile(rf"#([^\W_]{{{KEY_CHARS}}})\b")
-_END = lazy_pattern(NAME_END)
+_MAX_NAME_CHARS = 128
+_KEY_SUFFIX = re.compile(rf"#([^\W_]{{{KEY_SUFFIX_CHARS}}})\b")
+_NAME_END_PATTERN = lazy_pattern(NAME_END)
 _WORD = re.compile(r"\w+")
-_ALIKE = 0.85
+_MIN_SIMILARITY = 0.85
 
 
 @value_class
-class Named:
+class MentionMatch:
     """One `@Name` in a text, with the people it can mean."""
 
     start: int
-    written: str
+    text: str
     people: tuple[AuthorId, ...]
-    private: bool = False  # The name is a nickname that only the user knows.
+    is_petname: bool = False  # The name is a nickname that only the user knows.
 
 
 class MentionIndex:
@@ -47,65 +47,67 @@ class MentionIndex:
     ) -> None:
         # If two people share a name, the one who can read the text is preferred.
         self._view, self._readers = view, readers
-        self._in_circle = view.circles[audience].names if audience in view.circles else {}
-        self._keys = {did_key(one)[-KEY_CHARS:]: one for one in people}
-        self._whole, self._first, self._private = (defaultdict[str, set[AuthorId]](set) for _ in range(3))
-        for one in people:
-            for name in (self.public(one), view.names.get(one)):
-                if words := folded(name or ""):
-                    self._whole[words].add(one)
-                    self._first[words.partition(" ")[0]].add(one)
-            self._private[folded(view.name(one)[0])].add(one)
+        self._circle_names = view.circles[audience].names if audience in view.circles else {}
+        self._by_key_suffix = {did_key(person)[-KEY_SUFFIX_CHARS:]: person for person in people}
+        self._by_full_name, self._by_first_name, self._by_petname = (
+            defaultdict[str, set[AuthorId]](set) for _ in range(3)
+        )
+        for person in people:
+            for name in (self.public_name(person), view.names.get(person)):
+                if folded_name := folded(name or ""):
+                    self._by_full_name[folded_name].add(person)
+                    self._by_first_name[folded_name.partition(" ")[0]].add(person)
+            self._by_petname[folded(view.name(person)[0])].add(person)
 
-    def public(self, person: AuthorId) -> str:
+    def public_name(self, person: AuthorId) -> str:
         """Return the name by which others know a person, never the user's private nickname for them."""
-        name = self._in_circle.get(person) or self._view.names.get(person) or ""
+        name = self._circle_names.get(person) or self._view.names.get(person) or ""
         return " ".join(re.sub(r"^\W+|[][<>`*\\]", "", name).split()) or "somebody"
 
-    def to_write(self, person: AuthorId) -> str:
+    def format_mention(self, person: AuthorId) -> str:
         """Return the `@Name` that mentions this person. A shared name gets a suffix: `@Anna#x7Kq2b`."""
-        name = self.public(person)
-        is_plain = self._meant(folded(name)) == (person,)
-        return f"@{name}" if is_plain else f"@{name}#{did_key(person)[-KEY_CHARS:]}"
+        name = self.public_name(person)
+        is_unique = self._find_people(folded(name)) == (person,)
+        return f"@{name}" if is_unique else f"@{name}#{did_key(person)[-KEY_SUFFIX_CHARS:]}"
 
-    def like(self, written: str) -> AuthorId | None:
+    def find_similar(self, mention: str) -> AuthorId | None:
         """Find the person whom a mistyped name may mean."""
-        alike = get_close_matches(folded(written[1:]), self._first, 1, _ALIKE)
-        return self._meant(alike[0])[0] if alike else None
+        similar_names = get_close_matches(folded(mention[1:]), self._by_first_name, 1, _MIN_SIMILARITY)
+        return self._find_people(similar_names[0])[0] if similar_names else None
 
-    def in_text(self, text: str) -> Iterator[Named]:
+    def find_mentions(self, text: str) -> Iterator[MentionMatch]:
         """Yield each `@Name` in a text: the longest known name after the `@`, or else one word."""
-        for start, following in pairwise([*at_signs(text), len(text)]):
+        for start, next_start in pairwise([*at_signs(text), len(text)]):
             # Ending near the next sign keeps the work linear.
-            rest = text[start + 1 : min(start + _NAME_CHARS, following + 2)].partition("\n\n")[0]
-            if named := self._longest(start, rest):
-                yield named
-            elif (word := _WORD.match(rest)) and _END.match(rest, word.end()):
-                yield Named(start, f"@{word[0]}", ())
+            rest = text[start + 1 : min(start + _MAX_NAME_CHARS, next_start + 2)].partition("\n\n")[0]
+            if mention := self._match_longest_name(start, rest):
+                yield mention
+            elif (word := _WORD.match(rest)) and _NAME_END_PATTERN.match(rest, word.end()):
+                yield MentionMatch(start, f"@{word[0]}", ())
 
-    def _longest(self, start: int, rest: str) -> Named | None:
-        for end in reversed([found.start() for found in _END.finditer(rest)]):
+    def _match_longest_name(self, start: int, rest: str) -> MentionMatch | None:
+        for end in reversed([match.start() for match in _NAME_END_PATTERN.finditer(rest)]):
             name = folded(rest[:end])
-            people = self._meant(name)
-            if people and (key := _KEY.match(rest, end)):
-                person = self._keys.get(key[1])
-                return Named(start, f"@{rest[: key.end()]}", () if person is None else (person,))
-            if people or name in self._private:
-                return Named(start, f"@{rest[:end]}", people or (*self._private[name],), not people)
+            people = self._find_people(name)
+            if people and (key := _KEY_SUFFIX.match(rest, end)):
+                person = self._by_key_suffix.get(key[1])
+                return MentionMatch(start, f"@{rest[: key.end()]}", () if person is None else (person,))
+            if people or name in self._by_petname:
+                return MentionMatch(start, f"@{rest[:end]}", people or (*self._by_petname[name],), not people)
         return None
 
-    def _meant(self, name: str) -> tuple[AuthorId, ...]:
-        view, whole = self._view, self._whole.get(name, set())
+    def _find_people(self, name: str) -> tuple[AuthorId, ...]:
+        view, full_matches = self._view, self._by_full_name.get(name, set())
         ranks = {
-            one: (
-                one in self._readers,
-                one in view.trusted or one in view.writers or one == view.me,
-                one in whole,
-                one != view.me,
+            person: (
+                person in self._readers,
+                person in view.trusted or person in view.writers or person == view.me,
+                person in full_matches,
+                person != view.me,
             )
-            for one in whole | self._first.get(name, set())
+            for person in full_matches | self._by_first_name.get(name, set())
         }
-        return tuple(sorted(one for one in ranks if ranks[one] == max(ranks.values())))
+        return tuple(sorted(person for person in ranks if ranks[person] == max(ranks.values())))
 
 
 def mentions_in(
@@ -115,5 +117,11 @@ def mentions_in(
     if not (keys and text):
         return ()
     # The only candidates are `keys`: the people whom the sender listed as mentioned.
-    found = MentionIndex(view, keys, audience or "").in_text(text)
-    return tuple({Mention(one.written, did_key(one.people[0])): 0 for one in found if len(one.people) == 1})
+    mentions = MentionIndex(view, keys, audience or "").find_mentions(text)
+    return tuple(
+        {
+            Mention(mention.text, did_key(mention.people[0])): 0
+            for mention in mentions
+            if len(mention.people) == 1
+        }
+    )

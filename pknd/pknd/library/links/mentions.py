@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.links.mention_names import MentionIndex, Named
+from pknd.library.links.mention_names import MentionIndex, MentionMatch
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.member_names import folded
@@ -28,8 +28,8 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_o
 from pknd.storage.store.records.version_list import distinct_versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
-_PROSE = ("text/markdown", "text/plain")
-_WRITTEN_KINDS = ("note", "page", "question", "bookmark")
+_PROSE_TYPES = ("text/markdown", "text/plain")
+_PROSE_KINDS = ("note", "page", "question", "bookmark")
 _MAX_COMPLETIONS, _MAX_WARNINGS = 8, 10
 
 
@@ -38,12 +38,12 @@ class MentionAudience:
     """People who can read a text. A mention by `@Name` notifies only these people."""
 
     audience: str
-    known: frozenset[AuthorId]
-    through: AuthorId | None = None  # Anyone whom this person trusts can read it too.
+    known_readers: frozenset[AuthorId]
+    trusted_by: AuthorId | None = None  # Anyone whom this person trusts can read it too.
 
 
 @value_class
-class Offer:
+class MentionCompletion:
     """Autocompletion entry for a mention: the person's name, a hint, and the text to insert."""
 
     label: str
@@ -51,37 +51,43 @@ class Offer:
     insert: str
 
 
-def readers_for(view: PeopleView, audience: str) -> MentionAudience:
+def readers_of_audience(view: PeopleView, audience: str) -> MentionAudience:
     """Return the readers of a text that the user publishes for `audience`."""
     return MentionAudience(
         audience, (view.neighbours if audience == PUBLIC else view.readers(audience)) | {view.me}
     )
 
 
-def readers_of(db: sqlite3.Connection, view: PeopleView, item: Cid) -> MentionAudience:
+def readers_of_item(db: sqlite3.Connection, view: PeopleView, item: Cid) -> MentionAudience:
     """Return the readers of an item and of the comments on it."""
     first = (get(db, item) or distinct_versions(db, item)[-1]).record
     audience = first.audience or PUBLIC
     if first.author != view.me and audience == TRUSTED:
-        wrote = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))
-        return MentionAudience(audience, frozenset({view.me, *(author for (author,) in wrote)}), first.author)
+        author_rows = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))
+        return MentionAudience(
+            audience, frozenset({view.me, *(author for (author,) in author_rows)}), first.author
+        )
     if only_member(audience) == view.me:
         return MentionAudience(audience, frozenset({view.me, first.author}))
-    return readers_for(view, audience)
+    return readers_of_audience(view, audience)
 
 
-def _names(view: PeopleView, readers: MentionAudience) -> MentionIndex:
-    people = (view.neighbours | view.writers | readers.known) - view.blocked
-    return MentionIndex(view, people, readers.audience, readers.known)
+def _build_index(view: PeopleView, readers: MentionAudience) -> MentionIndex:
+    people = (view.neighbours | view.writers | readers.known_readers) - view.blocked
+    return MentionIndex(view, people, readers.audience, readers.known_readers)
 
 
-def mentioned(view: PeopleView, text: str, readers: MentionAudience) -> tuple[AuthorId, ...]:
+def mentioned_readers(view: PeopleView, text: str, readers: MentionAudience) -> tuple[AuthorId, ...]:
     """List the readers whom a text mentions by `@Name`."""
     if "@" not in text:
         return ()
-    found = _names(view, readers).in_text(text)
-    people = dict.fromkeys(one.people[0] for one in found if len(one.people) == 1 and not one.private)
-    return tuple(one for one in people if one in readers.known or readers.through)[: limits.MENTIONS]
+    mentions = _build_index(view, readers).find_mentions(text)
+    people = dict.fromkeys(
+        mention.people[0] for mention in mentions if len(mention.people) == 1 and not mention.is_petname
+    )
+    return tuple(person for person in people if person in readers.known_readers or readers.trusted_by)[
+        : limits.MENTIONS
+    ]
 
 
 def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: PeopleView) -> Item:
@@ -90,7 +96,7 @@ def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: People
     text = _with_title(body, (parsed.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(parsed.kind, body) else ""
     if "@" not in text or audience == PRIVATE:
         return body
-    return replace(body, mentions=mentioned(view, text, readers_for(view, audience)))
+    return replace(body, mentions=mentioned_readers(view, text, readers_of_audience(view, audience)))
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
@@ -106,7 +112,7 @@ def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: Autho
             known |= {record.author, *record.body.mentions}
         elif isinstance(record.body, Comment):
             known.add(record.author)
-    return replace(body, mentions=tuple(one for one in body.mentions if one in known))
+    return replace(body, mentions=tuple(person for person in body.mentions if person in known))
 
 
 def _with_title(item: Item, text: str) -> str:
@@ -117,18 +123,22 @@ def _with_title(item: Item, text: str) -> str:
 
 
 def _is_prose(kind: str, item: Item) -> bool:
-    return kind in _WRITTEN_KINDS and item.payload is not None and item.payload.type in _PROSE
+    return kind in _PROSE_KINDS and item.payload is not None and item.payload.type in _PROSE_TYPES
 
 
-def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
+def without_petnames(view: PeopleView, text: str, *, old_text: str = "") -> str:
     """Replace the user's private nicknames in `@Name` mentions by the people's public names."""
     if "@" not in text:
         return text
-    names = _names(view, readers_for(view, PUBLIC))
-    for one in reversed(list(names.in_text(text))):
-        # `before` is the text before an edit. Its mentions stay as they are.
-        if one.private and len(one.people) == 1 and one.written not in before:
-            text = text[: one.start] + names.to_write(one.people[0]) + text[one.start + len(one.written) :]
+    index = _build_index(view, readers_of_audience(view, PUBLIC))
+    for mention in reversed(list(index.find_mentions(text))):
+        # `old_text` is the text before an edit. Its mentions stay as they are.
+        if mention.is_petname and len(mention.people) == 1 and mention.text not in old_text:
+            text = (
+                text[: mention.start]
+                + index.format_mention(mention.people[0])
+                + text[mention.start + len(mention.text) :]
+            )
     return text
 
 
@@ -136,36 +146,47 @@ def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> t
     """Warn about each `@Name` in a text that may fail to notify the person meant."""
     if "@" not in text:
         return ()
-    names, told = _names(view, readers), mentioned(view, text, readers)
+    index, notified = _build_index(view, readers), mentioned_readers(view, text, readers)
 
-    def warning(one: Named) -> Iterator[str]:
-        if not one.people:
-            if (meant := names.like(one.written)) is not None:
-                yield f'"{one.written}" tells nobody; did you mean {names.to_write(meant)}?'
+    def warn_about(mention: MentionMatch) -> Iterator[str]:
+        if not mention.people:
+            if (similar_person := index.find_similar(mention.text)) is not None:
+                yield f'"{mention.text}" tells nobody; did you mean {index.format_mention(similar_person)}?'
             return
-        person, name = one.people[0], view.name(one.people[0])[0]
-        if len(one.people) > 1:
-            ways = " or ".join(f"{names.to_write(who)} ({view.name(who)[0]})" for who in one.people)
-            yield f'"{one.written}" can mean {len(one.people)} people, so nobody is told; write {ways}'
-        elif person not in readers.known and readers.through is None:
+        person, name = mention.people[0], view.name(mention.people[0])[0]
+        if len(mention.people) > 1:
+            alternatives = " or ".join(
+                f"{index.format_mention(candidate)} ({view.name(candidate)[0]})"
+                for candidate in mention.people
+            )
+            yield (
+                f'"{mention.text}" can mean {len(mention.people)} people, so nobody is told; '
+                f"write {alternatives}"
+            )
+        elif person not in readers.known_readers and readers.trusted_by is None:
             yield f"{name} cannot read this, and is not told of the mention"
-        elif one.private:
-            yield f'only you use the name "{one.written}", so nobody is told; write {names.to_write(person)}'
-        elif person not in told:
+        elif mention.is_petname:
+            yield (
+                f'only you use the name "{mention.text}", so nobody is told; write '
+                f"{index.format_mention(person)}"
+            )
+        elif person not in notified:
             yield f"only the first {limits.MENTIONS} people that a text mentions are told"
-        elif person not in readers.known and readers.through is not None:
-            yield f"{name} can read this, and is told, only if {view.name(readers.through)[0]} trusts them"
+        elif person not in readers.known_readers and readers.trusted_by is not None:
+            yield f"{name} can read this, and is told, only if {view.name(readers.trusted_by)[0]} trusts them"
 
-    distinct = {one.written: one for one in names.in_text(text)}
-    return tuple(dict.fromkeys(line for one in distinct.values() for line in warning(one)))[:_MAX_WARNINGS]
+    distinct = {mention.text: mention for mention in index.find_mentions(text)}
+    return tuple(dict.fromkeys(line for mention in distinct.values() for line in warn_about(mention)))[
+        :_MAX_WARNINGS
+    ]
 
 
 def comment_mentions(
     db: sqlite3.Connection, view: PeopleView, item: Cid, text: str
 ) -> tuple[tuple[AuthorId, ...], tuple[str, ...]]:
     """Return the keys of the people that a comment mentions, and warnings for its writer."""
-    readers = readers_of(db, view, item)
-    return mentioned(view, text, readers), mention_warnings(view, text, readers)
+    readers = readers_of_item(db, view, item)
+    return mentioned_readers(view, text, readers), mention_warnings(view, text, readers)
 
 
 def has_mentions(request: _Request) -> bool:
@@ -182,92 +203,102 @@ class Mentions:
         self._store = env.store
         self._people = people
 
-    async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[Offer]:
+    async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[MentionCompletion]:
         """Suggest people to mention whose name has a word that starts with `typed`. Readers come first."""
-        view, begun = self._people.view, " " + folded(typed.removeprefix("@"))
+        view, word_prefix = self._people.view, " " + folded(typed.removeprefix("@"))
 
-        def work(db: sqlite3.Connection) -> list[Offer]:
-            readers = self._readers(db, to, item)
-            names = _names(view, readers)
-            found = sorted(
-                (one not in readers.known, view.distances.get(one, 1), view.name(one)[0], one)
-                for one in (view.neighbours | readers.known) - view.blocked - {view.me}
-                if begun in " " + folded(f"{view.name(one)[0]} {names.public(one)}")
+        def work(db: sqlite3.Connection) -> list[MentionCompletion]:
+            readers = self._find_readers(db, to, item)
+            index = _build_index(view, readers)
+            candidates = sorted(
+                (
+                    person not in readers.known_readers,
+                    view.distances.get(person, 1),
+                    view.name(person)[0],
+                    person,
+                )
+                for person in (view.neighbours | readers.known_readers) - view.blocked - {view.me}
+                if word_prefix in " " + folded(f"{view.name(person)[0]} {index.public_name(person)}")
             )
-            barred = "may not be able to read this" if readers.through else "cannot read this"
-            offers = []
-            for is_out, _, name, one in found[:_MAX_COMPLETIONS]:
-                words = names.to_write(one)
-                hints = [] if words == f"@{name}" else [words]
-                hints += [barred] if is_out else view.circles_with(one)
-                offers.append(Offer(name, ", ".join(hints), words))
-            return offers
+            unreadable_hint = "may not be able to read this" if readers.trusted_by else "cannot read this"
+            completions = []
+            for is_outsider, _, name, person in candidates[:_MAX_COMPLETIONS]:
+                mention = index.format_mention(person)
+                hints = [] if mention == f"@{name}" else [mention]
+                hints += [unreadable_hint] if is_outsider else view.circles_with(person)
+                completions.append(MentionCompletion(name, ", ".join(hints), mention))
+            return completions
 
         return await self._store.read(work)
 
-    async def spans(
+    async def find_spans(
         self, texts: Sequence[str], to: str = "", *, item: str = ""
     ) -> list[list[tuple[int, int]]]:
         """Find in each unsaved text the names that will be mentions. A private nickname becomes one too."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> list[list[tuple[int, int]]]:
-            readers = self._readers(db, to, item)
-            names = _names(view, readers)
+            readers = self._find_readers(db, to, item)
+            index = _build_index(view, readers)
 
-            def is_told(named: Named) -> bool:
-                is_clear = len(named.people) == 1 and readers.audience != PRIVATE
-                return is_clear and (named.people[0] in readers.known or readers.through is not None)
+            def will_notify(mention: MentionMatch) -> bool:
+                is_clear = len(mention.people) == 1 and readers.audience != PRIVATE
+                return is_clear and (
+                    mention.people[0] in readers.known_readers or readers.trusted_by is not None
+                )
 
-            found = (filter(is_told, names.in_text(text)) for text in texts)
-            return [[(named.start, named.start + len(named.written)) for named in row] for row in found]
+            mentions_by_text = (filter(will_notify, index.find_mentions(text)) for text in texts)
+            return [
+                [(mention.start, mention.start + len(mention.text)) for mention in mentions]
+                for mentions in mentions_by_text
+            ]
 
         return await self._store.read(work)
 
-    def words_for(self, person: str) -> str:
+    def format_mention(self, person: str) -> str:
         """Return the `@Name` that mentions the person with this did:key."""
         view = self._people.view
-        return _names(view, readers_for(view, PUBLIC)).to_write(parse_did_key(person))
+        return _build_index(view, readers_of_audience(view, PUBLIC)).format_mention(parse_did_key(person))
 
-    async def warnings(self, text: str, to: str = "", *, item: str = "") -> tuple[str, ...]:
+    async def check_unsaved(self, text: str, to: str = "", *, item: str = "") -> tuple[str, ...]:
         """Return warnings about each `@Name` in an unsaved text that may notify no one."""
         view = self._people.view
         return await self._store.read(
             lambda db: mention_warnings(
-                view, without_petnames(view, without_comments(text)), self._readers(db, to, item)
+                view, without_petnames(view, without_comments(text)), self._find_readers(db, to, item)
             )
         )
 
-    def warnings_on(self, db: sqlite3.Connection, record: Record) -> tuple[str, ...]:
+    def check_published(self, db: sqlite3.Connection, record: Record) -> tuple[str, ...]:
         """Warn about each `@Name` in a published text that may fail to notify the person meant."""
         view = self._people.view
-        readers = readers_for(view, record.audience or PUBLIC)
-        new = mention_warnings(view, self._text(db, record.id), readers)
-        before = (self._text(db, cid) for cid in record.replaces if new)
-        old = {line for text in before for line in mention_warnings(view, text, readers)}
+        readers = readers_of_audience(view, record.audience or PUBLIC)
+        new_warnings = mention_warnings(view, self._read_prose(db, record.id), readers)
+        old_texts = (self._read_prose(db, cid) for cid in record.replaces if new_warnings)
+        old_warnings = {line for text in old_texts for line in mention_warnings(view, text, readers)}
         # Do not repeat the warnings of the previous version.
-        return tuple(line for line in new if line not in old)
+        return tuple(line for line in new_warnings if line not in old_warnings)
 
-    def publishable(
+    def replace_petnames(
         self, db: sqlite3.Connection, request: _Request, edited: StoredRecord | None = None
     ) -> _Request:
         """Replace the user's private nicknames in a request's new mentions by public names."""
         if not has_mentions(request):
             return request
-        view, before = self._people.view, "" if edited is None else self._text(db, edited.record.id)
+        view, old_text = self._people.view, "" if edited is None else self._read_prose(db, edited.record.id)
         title, text = (
-            part and without_petnames(view, part, before=before) for part in (request.title, request.text)
+            part and without_petnames(view, part, old_text=old_text) for part in (request.title, request.text)
         )
         return replace(request, title=title, text=text)
 
-    def _text(self, db: sqlite3.Connection, version: Cid) -> str:
-        held = get(db, version)
-        if held and isinstance(item := held.record.body, Item) and _is_prose(held.record.kind, item):
-            return _with_title(item, read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or "")
+    def _read_prose(self, db: sqlite3.Connection, version: Cid) -> str:
+        stored = get(db, version)
+        if stored and isinstance(item := stored.record.body, Item) and _is_prose(stored.record.kind, item):
+            return _with_title(item, read_text(db, self._store.files, stored, most=SHOWN_TEXT_BYTES) or "")
         return ""
 
-    def _readers(self, db: sqlite3.Connection, to: str, item: str) -> MentionAudience:
+    def _find_readers(self, db: sqlite3.Connection, to: str, item: str) -> MentionAudience:
         view = self._people.view
         if item:
-            return readers_of(db, view, find_item(db, item).record.item_id)
-        return readers_for(view, find_audience(view, to or PUBLIC))
+            return readers_of_item(db, view, find_item(db, item).record.item_id)
+        return readers_of_audience(view, find_audience(view, to or PUBLIC))

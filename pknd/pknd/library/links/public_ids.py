@@ -15,10 +15,10 @@ from pknd.storage.store.records.states import state_of
 
 
 def with_public_ids(
-    db: sqlite3.Connection, about: Record, text: str, writer: AuthorId, signer: AuthorId
+    db: sqlite3.Connection, commented: Record, text: str, writer: AuthorId, signer: AuthorId
 ) -> str:
     """Turn `[[Title]]` into `[Title](pkn:ID)` while the text fits. Readers have the signer's own items."""
-    targets, _ = comment_targets(db, about, writer, text)
+    targets, _ = comment_targets(db, commented, writer, text)
     for link in reversed(found_links(text)):
         if (
             link.form is not LinkForm.WIKI
@@ -29,8 +29,8 @@ def with_public_ids(
         state, (name, _, label) = state_of(db, targets[link.target]), link.target[2:-2].partition("|")
         heading = name.removeprefix(name_in_link(link.target)).partition("#")[2]
         address = f"pkn:{cid_text(state.item)}" + (f"#{quote(heading)}" if heading else "")
-        changed = f"{text[: link.at]}[{label or name}]({address}){text[link.end + 2 :]}"
+        rewritten = f"{text[: link.at]}[{label or name}]({address}){text[link.end + 2 :]}"
         is_foreign = state.heads and state.audience is None and state.owner != signer
-        if is_foreign and len(changed.encode()) <= MAX_ANSWER_BYTES:
-            text = changed
+        if is_foreign and len(rewritten.encode()) <= MAX_ANSWER_BYTES:
+            text = rewritten
     return text

@@ -15,15 +15,23 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.links.tables import current_items, is_trashed, targets_in
-from pknd.library.links.titles import name_in_link, names_file
+from pknd.library.links.titles import is_file_link, name_in_link
 from pknd.storage.store.records.links import linked_ids
 
-PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/svg+xml")
+PICTURE_TYPES = (
+    "image/png",
+    "image/jpeg",
+    "image/gif",
+    "image/webp",
+    "image/avif",
+    "image/bmp",
+    "image/svg+xml",
+)
 """Media types of pictures that browsers can display."""
-EMBEDDED = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
-_LINK = re.compile(r'<a href="([^"<>]*)"([^<>]*)>([^<>]*)')
-_NOTES = ("text/markdown", "text/plain")
-_ID_START = "bafyrei"
+IMG_TAG = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
+_LINK_TAG = re.compile(r'<a href="([^"<>]*)"([^<>]*)>([^<>]*)')
+_NOTE_TYPES = ("text/markdown", "text/plain")
+_ID_PREFIX = "bafyrei"
 _SCHEME = "pkn:"
 
 
@@ -35,101 +43,103 @@ class Links:
         linked: Sequence[Linked],
         targets: Mapping[str, str],
         missing: Mapping[str, str] | None = None,
-        own: str = "",
+        own_item: str = "",
     ) -> None:
-        self._own = own  # The text's item, which is not among `linked`.
-        self._explains = missing is not None
+        self._own_item = own_item  # The text's item, which is not among `linked`.
+        self._explains_broken_links = missing is not None
         # Links to pages that do not exist yet, each with a URL to create the page, or "".
-        self._missing = {link_key(href): address for href, address in (missing or {}).items()}
-        self._linked = {one.id: one for one in linked}
+        self._missing_pages = {link_key(href): address for href, address in (missing or {}).items()}
+        self._linked = {target.id: target for target in linked}
         self._targets = {link_key(href): item for href, item in targets.items()}
         self.quoted: set[Linked] = set()
-        """The items whose titles `in_place` has put into the text."""
+        """The items whose titles `rewrite_html` has put into the text."""
 
-    def item(self, href: str) -> str | None:
+    def find_item_id(self, href: str) -> str | None:
         """Return the id of the item that a link leads to, if any."""
         if (found := self._targets.get(link_key(href.strip()))) or not href.startswith(_SCHEME):
             return found
-        named = href.removeprefix(_SCHEME).partition("#")[0]
+        written_id = href.removeprefix(_SCHEME).partition("#")[0]
         # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
-        return named if named in self._linked else _ID_START + named.removeprefix(_ID_START)
+        return written_id if written_id in self._linked else _ID_PREFIX + written_id.removeprefix(_ID_PREFIX)
 
-    def find(self, href: str) -> str | None:
+    def find_url(self, href: str) -> str | None:
         """Return the URL in the web interface that a link leads to."""
-        item = self.item(href)
+        item = self.find_item_id(href)
         return (
-            (self._missing.get(link_key(href)) or None) if item is None else f"/items/{quote(item, safe='')}"
+            (self._missing_pages.get(link_key(href)) or None)
+            if item is None
+            else f"/items/{quote(item, safe='')}"
         )
 
     def is_note(self, item: str) -> bool:
         """Tell whether a linked item is a text that another one can embed."""
-        return item in self._linked and self._linked[item].media_type in _NOTES
+        return item in self._linked and self._linked[item].media_type in _NOTE_TYPES
 
-    def in_place(self, rendered: str) -> str:
+    def rewrite_html(self, rendered: str) -> str:
         """Adapt a text's links and embedded files for the web interface. The HTML still needs sanitizing."""
         # Markdown renders every embed as `<img>`. Audio and video need players, and other files need links.
-        return _LINK.sub(self._link, EMBEDDED.sub(self._embedded, rendered))
+        return _LINK_TAG.sub(self._rewrite_link, IMG_TAG.sub(self._rewrite_embed, rendered))
 
-    def _link(self, link: re.Match[str]) -> str:
+    def _rewrite_link(self, link: re.Match[str]) -> str:
         """Rewrite one HTML link for display. A broken link gets a tooltip that explains the problem."""
-        href, rest, words = link.groups()
-        plain = unescape(href)
+        href, attributes, label = link.groups()
+        unescaped = unescape(href)
         if address := ITEM_LINK.fullmatch(href):
-            if address[1] in words and (target := self._linked.get(address[1])):
-                words = self._quote(target)
+            if address[1] in label and (target := self._linked.get(address[1])):
+                label = self._quote_title(target)
             href = _SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
-        elif self._missing and link_key(plain) in self._missing:
-            more = ". Click to write it" if self.find(plain) else ", or it is not shared with you"
-            rest += f' title="This page does not exist yet{more}."'
-        elif self._explains and (item := self._targets.get(link_key(plain.strip()))):
-            if item != self._own and item not in self._linked:
-                rest += ' title="This page is in the trash."'
-        elif self._explains and name_in_link(plain) and not self.item(plain):
-            if plain.startswith("[["):
-                rest += ' title="It has not arrived yet, or it is not shared with you."'
+        elif self._missing_pages and link_key(unescaped) in self._missing_pages:
+            hint = ". Click to write it" if self.find_url(unescaped) else ", or it is not shared with you"
+            attributes += f' title="This page does not exist yet{hint}."'
+        elif self._explains_broken_links and (item := self._targets.get(link_key(unescaped.strip()))):
+            if item != self._own_item and item not in self._linked:
+                attributes += ' title="This page is in the trash."'
+        elif self._explains_broken_links and name_in_link(unescaped) and not self.find_item_id(unescaped):
+            if unescaped.startswith("[["):
+                attributes += ' title="It has not arrived yet, or it is not shared with you."'
             else:
-                rest += ' title="This path leads to no page or file that you can read."'
-        return f'<a href="{href}"{rest}>{words}'
+                attributes += ' title="This path leads to no page or file that you can read."'
+        return f'<a href="{href}"{attributes}>{label}'
 
-    def _quote(self, target: Linked) -> str:
+    def _quote_title(self, target: Linked) -> str:
         self.quoted.add(target)
         return html.escape(target.title)
 
-    def _embedded(self, picture: re.Match[str]) -> str:
-        source, words = picture.groups()
-        item = self.item(unescape(source))
+    def _rewrite_embed(self, img_tag: re.Match[str]) -> str:
+        source, label = img_tag.groups()
+        item = self.find_item_id(unescape(source))
         target = self._linked.get(item or "")
-        if item is None and source.startswith("[[") and not names_file(unescape(source)):
-            return f'<a href="{source}">{words}</a>'
+        if item is None and source.startswith("[[") and not is_file_link(unescape(source)):
+            return f'<a href="{source}">{label}</a>'
         if target is None:
             # A note may embed a part of itself.
             return (
-                picture[0]
+                img_tag[0]
                 if item is None or source.startswith(_SCHEME)
-                else f'<a href="{source}">{words}</a>'
+                else f'<a href="{source}">{label}</a>'
             )
-        if target.media_type in PICTURES:
-            return picture[0]
-        words = words or self._quote(target)
-        if tag := player_of(target.media_type):
-            return f'<{tag} src="{source}" title="{words}"></{tag}>'
-        return f'<a href="{source}">{words}</a>'
+        if target.media_type in PICTURE_TYPES:
+            return img_tag[0]
+        label = label or self._quote_title(target)
+        if tag := player_tag_of(target.media_type):
+            return f'<{tag} src="{source}" title="{label}"></{tag}>'
+        return f'<a href="{source}">{label}</a>'
 
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
     """Return the title and type of each item that a text links to, and a map from link to item id."""
-    linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
-    return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
+    linked, targets = describe_targets(db, targets_in(db, record, text), linked_ids(db, record))
+    return tuple(target for target in linked if target.id != cid_text(record.item_id)), targets
 
 
-def described_targets(
-    db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
+def describe_targets(
+    db: sqlite3.Connection, targets: Mapping[str, Cid], extra_ids: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Look up the title and type of the items in `targets` (link to item id) and `others` (more item ids).
+    """Look up the title and type of the items in `targets` (link to item id) and `extra_ids` (more item ids).
 
     Also return `targets` without the items that are not stored. Trashed items stay in it, but get no title.
     """
-    items = current_items(db, dict.fromkeys((*others, *targets.values())))
+    items = current_items(db, dict.fromkeys((*extra_ids, *targets.values())))
     linked = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)
         for cid, item in items.items()
@@ -139,7 +149,7 @@ def described_targets(
     }
 
 
-def player_of(media_type: str | None) -> str | None:
+def player_tag_of(media_type: str | None) -> str | None:
     """Return "audio" or "video", the HTML element that plays a media type, or else None."""
     kind = "audio" if media_type == "application/ogg" else (media_type or "").partition("/")[0]
     return kind if kind in ("audio", "video") else None

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from pkn_protocol.records.ids import CID_BYTES, Cid
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.links.titles import Origin, Titles, name_in_link
+from pknd.library.links.titles import LinkOrigin, TitleResolver, name_in_link
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import get
@@ -23,81 +23,91 @@ _MAX_COMPARED_LINES = 200
 """Limit on the changed lines that are compared for one link. Beyond it the link keeps its target."""
 
 
-def renew_links(
+def retarget_reused_titles(
     db: sqlite3.Connection,
     files: BlockFiles,
     text: str,
-    kept: Mapping[str, bytes],
-    origin: Origin,
-    before: Sequence[Cid],
+    old_targets: Mapping[str, bytes],
+    origin: LinkOrigin,
+    base_ids: Sequence[Cid],
 ) -> tuple[dict[str, bytes], str]:
     """Make a newly typed `[[Budget]]` lead to the page now titled so, not to one that had the title before.
 
-    `kept` maps links to their targets in the earlier versions `before`. Return it without the outdated ones,
+    `old_targets` maps links to their targets in the earlier versions `base_ids`. Return it without the
+    outdated ones,
     and the text to publish. Identical links share one target. So if an old `[[Budget]]` stays in the text,
     the new one is rewritten as `[[Budget|Budget]]`.
     """
-    titles, targets = Titles(db, origin, friends=True), dict(kept)
+    titles, targets = TitleResolver(db, origin, include_friends=True), dict(old_targets)
     reused = [
         href
-        for href, target in kept.items()
-        if href.startswith("[[") and len(target) == CID_BYTES and titles.has_passed_on(href, Cid(target))
+        for href, target in old_targets.items()
+        if href.startswith("[[") and len(target) == CID_BYTES and titles.is_title_reused(href, Cid(target))
     ]
-    versions = filter(None, (get(db, cid) for cid in before)) if reused else ()
-    earlier = [one for held in versions if (one := read_text(db, files, held, most=SHOWN_TEXT_BYTES))]
+    versions = filter(None, (get(db, cid) for cid in base_ids)) if reused else ()
+    earlier_texts = [
+        earlier_text
+        for version in versions
+        if (earlier_text := read_text(db, files, version, most=SHOWN_TEXT_BYTES))
+    ]
     for href in reused:
-        lines, old = _lines_with(href, text), Counter[str]()
-        for one in earlier:
-            old |= Counter(_lines_with(href, one).values())
-        new = _new_lines(href, lines, old) if earlier else []
-        if new and len(new) == len(lines):
+        lines, old_lines = _lines_with_link(href, text), Counter[str]()
+        for earlier_text in earlier_texts:
+            old_lines |= Counter(_lines_with_link(href, earlier_text).values())
+        new_numbers = _find_newly_typed(href, lines, old_lines) if earlier_texts else []
+        if new_numbers and len(new_numbers) == len(lines):
             del targets[href]
-        elif new:
-            text = _respelled(text, href, new, origin)
+        elif new_numbers:
+            text = _respell_link(text, href, new_numbers, origin)
     return targets, text
 
 
-def _lines_with(href: str, text: str) -> dict[int, str]:
+def _lines_with_link(href: str, text: str) -> dict[int, str]:
     lines = enumerate(text.split("\n"))
-    return {at: line.strip() for at, line in lines if "[[" in line and href in links_of(line.strip())}
+    return {number: line.strip() for number, line in lines if "[[" in line and href in links_of(line.strip())}
 
 
-def _new_lines(href: str, lines: Mapping[int, str], old: Counter[str]) -> list[int]:
+def _find_newly_typed(href: str, lines: Mapping[int, str], old_lines: Counter[str]) -> list[int]:
     """Return the numbers of the lines in which the link `href` was newly typed.
 
-    `lines` and `old` are the lines with that link after and before the edit.
+    `lines` and `old_lines` are the lines with that link after and before the edit.
     A line is not new if it keeps at least half of an old line's words, apart from the link.
     Each old line counts for only one line, so a second copy of it is new.
     """
     changed = []
-    for at, line in lines.items():
-        if old[line]:
-            old[line] -= 1
+    for number, line in lines.items():
+        if old_lines[line]:
+            old_lines[line] -= 1
         else:
-            changed.append(at)
-    if max(len(changed), old.total()) > _MAX_COMPARED_LINES:
+            changed.append(number)
+    if max(len(changed), old_lines.total()) > _MAX_COMPARED_LINES:
         return []
-    words = {at: _words(href, lines[at]) for at in changed}
-    for had in (_words(href, line) for line in old.elements()):
-        shared, at = max(((len(had & has), -at) for at, has in words.items()), default=(0, 0))
-        if 2 * shared >= len(had):
-            words.pop(-at, None)
+    words = {number: _words_beside_link(href, lines[number]) for number in changed}
+    for old_words in (_words_beside_link(href, line) for line in old_lines.elements()):
+        shared_count, number = max(
+            ((len(old_words & new_words), -number) for number, new_words in words.items()), default=(0, 0)
+        )
+        if 2 * shared_count >= len(old_words):
+            words.pop(-number, None)
     return list(words)
 
 
-def _words(href: str, line: str) -> set[str]:
+def _words_beside_link(href: str, line: str) -> set[str]:
     return set(_WORD.findall(line.replace(href, " ").casefold()))
 
 
-def _respelled(text: str, href: str, numbers: Iterable[int], origin: Origin) -> str:
-    """Rewrite `[[A]]` as `[[A|A]]` in the lines `numbers`. It looks the same, but can have its own target."""
+def _respell_link(text: str, href: str, line_numbers: Iterable[int], origin: LinkOrigin) -> str:
+    """Rewrite `[[A]]` as `[[A|A]]` in the lines `line_numbers`.
+
+    It looks the same, but can have its own target.
+    """
     lines, inside = text.split("\n"), href[2:-2]
     name, bar, label = inside.partition("|")
     name = name.rstrip("\\")
-    for at in numbers:
+    for number in line_numbers:
         # In a table a bare bar would end the cell.
-        separator = "\\|" if lines[at].lstrip().startswith("|") else "|"
-        other = f"[[{name} {separator}{label}]]" if bar else f"[[{name}{separator}{name}]]"
-        if name_in_link(other, origin.folder) == name_in_link(href, origin.folder):
-            lines[at] = lines[at].replace(href, other)
+        separator = "\\|" if lines[number].lstrip().startswith("|") else "|"
+        new_href = f"[[{name} {separator}{label}]]" if bar else f"[[{name}{separator}{name}]]"
+        if name_in_link(new_href, origin.folder) == name_in_link(href, origin.folder):
+            lines[number] = lines[number].replace(href, new_href)
     return "\n".join(lines)

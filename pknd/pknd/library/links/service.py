@@ -12,12 +12,12 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP, typed_path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.links.connections import Connections
-from pknd.library.links.resolved import described_targets
-from pknd.library.links.reused_titles import renew_links
-from pknd.library.links.tables import comment_targets, draft_targets, missing_in, next_targets
+from pknd.library.links.link_cache import LinkCache
+from pknd.library.links.resolved import describe_targets
+from pknd.library.links.reused_titles import retarget_reused_titles
+from pknd.library.links.tables import choose_link_targets, comment_targets, draft_targets, missing_page_links
 from pknd.library.links.targets import local_hrefs
-from pknd.library.links.titles import Origin, Titles, origin_in
+from pknd.library.links.titles import LinkOrigin, TitleResolver, link_origin_of
 from pknd.library.links.warnings import link_warnings
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience, readers_in_words
@@ -32,8 +32,8 @@ from pknd.storage.store.store import Store
 _MAX_COMPLETIONS = 10
 _MAX_COMMENTS, _MAX_COMMENT_LINKS = 200, 500
 """Limits on the comments and links resolved for one item. Comments by strangers come last."""
-_TYPED_CHARS = 200
-_UNFIT = re.compile(r"[\[\]|#\\`<*]")
+_MAX_TYPED_CHARS = 200
+_FORBIDDEN_IN_NAME = re.compile(r"[\[\]|#\\`<*]")
 """Characters that cannot be part of a name in a wiki link."""
 
 
@@ -54,7 +54,7 @@ class DraftLinks:
     warnings: tuple[str, ...] = ()
 
 
-class Linking:
+class LinkService:
     """Service that completes and resolves links as the user types.
 
     For an existing text, pass its `item`. For a new text, pass its `folder` and its audience as `to`.
@@ -71,84 +71,84 @@ class Linking:
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> list[Completion]:
-            origin, _ = self._origin(db, to, folder, item)
-            titles, found = Titles(db, origin, friends=True), []
-            for held in named_like(db, typed[:_TYPED_CHARS], origin.audience, most=_MAX_COMPLETIONS):
-                record = held.record
+            origin, _ = self._find_origin(db, to, folder, item)
+            titles, completions = TitleResolver(db, origin, include_friends=True), []
+            for stored in named_like(db, typed[:_MAX_TYPED_CHARS], origin.audience, most=_MAX_COMPLETIONS):
+                record = stored.record
                 if isinstance(record.body, Item):
                     path = state_of(db, record.item_id).path or TOP
                     name, is_claimed = view.name(record.author)
-                    by = "" if record.author == view.me else f"“{name}”" if is_claimed else name
+                    author_label = "" if record.author == view.me else f"“{name}”" if is_claimed else name
                     readers = f"for {readers_in_words(view, record.audience or PUBLIC)}"
-                    detail = " · ".join(filter(None, (path.strip("/"), by, readers)))
-                    link = _link_to(record.item_id, record.body.title, path, titles)
-                    found.append(Completion(record.body.title, detail, link))
-            return found
+                    detail = " · ".join(filter(None, (path.strip("/"), author_label, readers)))
+                    link = _shortest_link(record.item_id, record.body.title, path, titles)
+                    completions.append(Completion(record.body.title, detail, link))
+            return completions
 
         return await self._store.read(work)
 
-    async def draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
+    async def resolve_draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
         """Find where the links of an unsaved text lead. The caller must first strip `<!-- -->` comments."""
 
         def work(db: sqlite3.Connection) -> DraftLinks:
-            origin, before = self._origin(db, to, folder, item)
-            hrefs, bases = local_hrefs(links_of(text)), [before.id] if before else []
-            kept, _ = renew_links(
-                db, self._store.files, text, next_targets(db, hrefs, None, bases), origin, bases
+            origin, base = self._find_origin(db, to, folder, item)
+            hrefs, bases = local_hrefs(links_of(text)), [base.id] if base else []
+            known_targets, _ = retarget_reused_titles(
+                db, self._store.files, text, choose_link_targets(db, hrefs, None, bases), origin, bases
             )
-            targets, missing = draft_targets(db, hrefs, origin, kept)
+            targets, missing = draft_targets(db, hrefs, origin, known_targets)
             warnings = link_warnings(db, self._people.view, origin, targets.values(), missing)
-            return DraftLinks(*described_targets(db, targets), missing, warnings)
+            return DraftLinks(*describe_targets(db, targets), missing, warnings)
 
         return await self._store.read(work)
 
-    async def in_comments(self, item: ItemDetail) -> dict[str, DraftLinks]:
+    async def resolve_comments(self, item: ItemDetail) -> dict[str, DraftLinks]:
         """Resolve the links in an item's comments, keyed by comment id."""
-        comments = [one for one in item.comments if "[[" in one.text or "bafyrei" in one.text]
-        comments.sort(key=lambda one: one.distance is None)
+        comments = [comment for comment in item.comments if "[[" in comment.text or "bafyrei" in comment.text]
+        comments.sort(key=lambda comment: comment.distance is None)
 
         def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
-            about, found = find_item(db, item.id).record, {}
-            left = _MAX_COMMENT_LINKS
-            for one in comments[:_MAX_COMMENTS]:
-                if (number := one.text.count("[[") + one.text.count("bafyrei")) > left:
+            commented, links_by_comment = find_item(db, item.id).record, {}
+            links_left = _MAX_COMMENT_LINKS
+            for comment in comments[:_MAX_COMMENTS]:
+                if (link_count := comment.text.count("[[") + comment.text.count("bafyrei")) > links_left:
                     continue
-                left -= number
-                targets, missing = comment_targets(db, about, parse_did_key(one.author), one.text)
-                found[one.id] = DraftLinks(*described_targets(db, targets), missing)
-            return found
+                links_left -= link_count
+                targets, missing = comment_targets(db, commented, parse_did_key(comment.author), comment.text)
+                links_by_comment[comment.id] = DraftLinks(*describe_targets(db, targets), missing)
+            return links_by_comment
 
         return await self._store.read(work) if comments else {}
 
-    def warnings(self, db: sqlite3.Connection, record: Record, connections: Connections) -> tuple[str, ...]:
+    def warnings(self, db: sqlite3.Connection, record: Record, connections: LinkCache) -> tuple[str, ...]:
         """Return warnings about links in a just-published text that will not work for its readers."""
         if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
             return ()
-        held = get(db, record.id)
-        text = None if held is None else read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)
+        stored = get(db, record.id)
+        text = None if stored is None else read_text(db, self._store.files, stored, most=SHOWN_TEXT_BYTES)
         targets = connections.targets(db, record, text)
-        missing = missing_in(db, record, text or "", targets, connections.scan)
-        return link_warnings(db, self._people.view, origin_in(db, record), targets.values(), missing)
+        missing = missing_page_links(db, record, text or "", targets, connections.scan_links)
+        return link_warnings(db, self._people.view, link_origin_of(db, record), targets.values(), missing)
 
-    def _origin(
+    def _find_origin(
         self, db: sqlite3.Connection, to: str, folder: str, item: str
-    ) -> tuple[Origin, Record | None]:
+    ) -> tuple[LinkOrigin, Record | None]:
         view = self._people.view
         if not item:
-            return Origin(view.me, find_audience(view, to or PRIVATE), typed_path(folder)), None
+            return LinkOrigin(view.me, find_audience(view, to or PRIVATE), typed_path(folder)), None
         record = find_item(db, item).record
-        return replace(origin_in(db, record), author=view.me), record
+        return replace(link_origin_of(db, record), author=view.me), record
 
 
-def _link_to(item: Cid, title: str, path: str, titles: Titles) -> str:
+def _shortest_link(item: Cid, title: str, path: str, titles: TitleResolver) -> str:
     """Write the shortest Markdown link that leads to this item and to no other of the same name."""
-    whole = f"{path.rstrip('/')}/{title}"
-    for name in (title, whole[1:], whole):
+    full_path = f"{path.rstrip('/')}/{title}"
+    for name in (title, full_path[1:], full_path):
         if name == title and titles.is_in_several_folders(title):
             # The writer may still choose another folder for the text.
             continue
-        meant = None if _UNFIT.search(name) else titles.find(f"[[{name}]]")
-        if meant is not None and meant.item == item:
+        match = None if _FORBIDDEN_IN_NAME.search(name) else titles.find(f"[[{name}]]")
+        if match is not None and match.item == item:
             return f"[[{title}]]" if name == title else f"[[{name}|{title}]]"
-    words = _UNFIT.sub(r"\\\g<0>", title)
-    return f"[{words}](pkn:{cid_text(item)})"
+    label = _FORBIDDEN_IN_NAME.sub(r"\\\g<0>", title)
+    return f"[{label}](pkn:{cid_text(item)})"

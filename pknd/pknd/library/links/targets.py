@@ -22,11 +22,11 @@ from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import sources_below
 
 _SCHEME = "pkn:"
-_WEB = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
+_NON_LOCAL_PREFIXES = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
 _MAX_ALIASES = 50
 """Limit on the aliases of one file."""
 _ORG_ID = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
-_VAULT_MARKS = (
+_VAULT_MARKERS = (
     ".obsidian", "logseq", ".foam", ".zk", "dendron.yml", "_config.yml", "hugo.toml", "hugo.yaml",
     "mkdocs.yml", ".git",
 )  # fmt: skip
@@ -35,10 +35,10 @@ _VAULT_MARKS = (
 
 def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the links in parsed content as written, except those to the web."""
-    found = parsed.links
-    if not found and parsed.text and (parsed.name or "").lower().endswith(NOTE_SUFFIXES):
-        found = links_of(without_comments(parsed.text, parsed.media_type))
-    return local_hrefs(found)
+    hrefs = parsed.links
+    if not hrefs and parsed.text and (parsed.name or "").lower().endswith(NOTE_SUFFIXES):
+        hrefs = links_of(without_comments(parsed.text, parsed.media_type))
+    return local_hrefs(hrefs)
 
 
 def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...]:
@@ -56,22 +56,22 @@ def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...
 
 def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
     """Filter out links to the web, and links to anchors within the same text."""
-    return tuple(href for href in hrefs if not href.startswith(_WEB))
+    return tuple(href for href in hrefs if not href.startswith(_NON_LOCAL_PREFIXES))
 
 
-def names_of(parsed: ParsedContent) -> tuple[str, ...]:
+def aliases_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the other names by which links may refer to a file: its title, aliases and Org ids."""
     if parsed.text is None:
         return ()
     names = [parsed.title, *parsed.aliases]
     if ":ID:" in parsed.text:
-        names += [f"id:{found}" for found in _ORG_ID.findall(parsed.text)]
+        names += [f"id:{org_id}" for org_id in _ORG_ID.findall(parsed.text)]
     stem = stem_of_name(parsed.name or "")
-    plain = dict.fromkeys(" ".join(name.split())[:TITLE_BYTES] for name in names)
-    return tuple(name for name in plain if name and name not in (stem, parsed.name))[:_MAX_ALIASES]
+    normalised = dict.fromkeys(" ".join(name.split())[:TITLE_BYTES] for name in names)
+    return tuple(name for name in normalised if name and name not in (stem, parsed.name))[:_MAX_ALIASES]
 
 
-def named_item(href: str) -> Cid | None:
+def item_id_in_link(href: str) -> Cid | None:
     """Return the item id in a `pkn:` link or in a URL copied from the web interface."""
     if address := ITEM_LINK.fullmatch(href):
         href = _SCHEME + address[1]
@@ -84,19 +84,19 @@ def named_item(href: str) -> Cid | None:
     return cid if is_record_cid(cid) else None
 
 
-class PublishedNames:
+class PublishedFileIndex:
     """Index for resolving links between the user's published files on disk.
 
     It covers the notes folder that contains `path`, such as an Obsidian vault or an imported folder.
     """
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
-        roots = widest([*roots_of(db, path), vault_of(path) or path.parent])
+        roots = outermost_folders([*roots_of(db, path), vault_of(path) or path.parent])
         self._names = FileNameIndex(map(str, roots))
         self._items: list[Cid] = []
         for root in roots:
             for source in sources_below(db, root):
-                self._names.call(self._names.add(str(source.path)), source.file.names)
+                self._names.set_aliases(self._names.add(str(source.path)), source.file.names)
                 self._items.append(source.item)
 
     def find(self, href: str, path: Path) -> Cid | None:
@@ -111,15 +111,15 @@ def vault_of(path: Path) -> Path | None:
     for folder in path.parents:
         if folder == home or folder == folder.parent:
             return None
-        if any(os.path.lexists(folder / mark) for mark in _VAULT_MARKS):
+        if any(os.path.lexists(folder / marker) for marker in _VAULT_MARKERS):
             return folder
     return None
 
 
-def widest(folders: list[Path]) -> tuple[Path, ...]:
+def outermost_folders(folders: list[Path]) -> tuple[Path, ...]:
     """Keep only the folders that are not inside another of the given folders."""
-    kept: list[Path] = []
+    outermost: list[Path] = []
     for folder in sorted(set(folders), key=lambda folder: len(folder.parts)):
-        if not any(folder.is_relative_to(one) for one in kept):
-            kept.append(folder)
-    return tuple(kept)
+        if not any(folder.is_relative_to(outer) for outer in outermost):
+            outermost.append(folder)
+    return tuple(outermost)

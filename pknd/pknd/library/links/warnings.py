@@ -16,7 +16,7 @@ from pkn_protocol.teams.sections import followed_team
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.tables import comment_targets, targets_in
 from pknd.library.links.targets import hrefs_of
-from pknd.library.links.titles import Origin, name_in_link, names_file, origin_in
+from pknd.library.links.titles import LinkOrigin, is_file_link, link_origin_of, name_in_link
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
@@ -24,58 +24,72 @@ from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
 from pknd.storage.store.rows import select_found
 
 _MAX_LISTED_NAMES = 5
-_ON_SITE = ("/", "www.")
+_SITE_PREFIXES = ("/", "www.")
 
 
 def link_warnings(
-    db: sqlite3.Connection, view: PeopleView, origin: Origin, targets: Iterable[Cid], missing: Sequence[str]
+    db: sqlite3.Connection,
+    view: PeopleView,
+    origin: LinkOrigin,
+    targets: Iterable[Cid],
+    missing: Sequence[str],
 ) -> tuple[str, ...]:
     """Return warnings about links to missing pages, and to items that some readers cannot open."""
-    narrower: dict[str, list[str]] = {}
+    titles_by_readers: dict[str, list[str]] = {}
     trashed = []
     linked = dict.fromkeys(targets)
     if name_in(origin.audience) is not None:
         # Most links stay within the circle, and an index page has hundreds.
-        beside = f"SELECT column1 FROM {OF_FOUND_ITEMS} AND live AND audience = ?"  # noqa: S608
-        for (cid,) in select_found(db, beside, [(cid,) for cid in linked], origin.audience):
+        same_circle_query = f"SELECT column1 FROM {OF_FOUND_ITEMS} AND live AND audience = ?"  # noqa: S608
+        for (cid,) in select_found(db, same_circle_query, [(cid,) for cid in linked], origin.audience):
             del linked[cid]
     for state in (state_of(db, cid) for cid in linked):
         if state.is_trashed:
             trashed.append(state.text_merge.title)
-        elif state.heads and (only := _fewer(view, origin, state)):
-            narrower.setdefault(only, []).append(state.text_merge.title)
+        elif state.heads and (readers := _describe_narrower_readers(view, origin, state)):
+            titles_by_readers.setdefault(readers, []).append(state.text_merge.title)
     warnings = [
-        f"some readers may not be able to open {_some(titles)}:"
-        f" {'they are' if titles[1:] else 'it is'} for {only}"
-        for only, titles in narrower.items()
+        f"some readers may not be able to open {_quote_names(titles)}:"
+        f" {'they are' if titles[1:] else 'it is'} for {readers}"
+        for readers, titles in titles_by_readers.items()
     ]
     if trashed:
-        warnings.append(f"it links to {_some(trashed)} in the trash")
+        warnings.append(f"it links to {_quote_names(trashed)} in the trash")
     if names := list(dict.fromkeys(map(name_in_link, missing))):
-        warnings.append(f"no page is called {_some(names)} yet; a link works as soon as its page exists")
+        warnings.append(
+            f"no page is called {_quote_names(names)} yet; a link works as soon as its page exists"
+        )
     return tuple(warnings)
 
 
-def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, text: str) -> tuple[str, ...]:
+def comment_warnings(
+    db: sqlite3.Connection, view: PeopleView, commented: Record, text: str
+) -> tuple[str, ...]:
     """Return warnings about links in the user's comment that will not work for its readers."""
-    targets, missing = comment_targets(db, about, view.me, text)
-    return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
+    targets, missing = comment_targets(db, commented, view.me, text)
+    return link_warnings(
+        db, view, replace(link_origin_of(db, commented), author=view.me), targets.values(), missing
+    )
 
 
 def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent) -> tuple[str, ...]:
     """Name the pictures and other files that a text from the disk was published without."""
     hrefs = hrefs_of(parsed)
-    found = targets_in(db, record, parsed.text or "", lambda _: hrefs)
+    resolved = targets_in(db, record, parsed.text or "", lambda _: hrefs)
     # Org writes [[file:a.png]]. A saved web page has addresses of its own site.
-    near = (
-        one.replace("[[file:", "[[") for one in hrefs if one not in found and not one.startswith(_ON_SITE)
+    unresolved = (
+        href.replace("[[file:", "[[")
+        for href in hrefs
+        if href not in resolved and not href.startswith(_SITE_PREFIXES)
     )
-    if names := list(dict.fromkeys(basename(name_in_link(one)) for one in near if names_file(one))):
-        return (f"it was published without {_some(names)}; import the text together with its files",)
+    if names := list(
+        dict.fromkeys(basename(name_in_link(href)) for href in unresolved if is_file_link(href))
+    ):
+        return (f"it was published without {_quote_names(names)}; import the text together with its files",)
     return ()
 
 
-def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
+def _describe_narrower_readers(view: PeopleView, origin: LinkOrigin, target: ItemState) -> str | None:
     """Describe who can read the linked item `target`. Return None if all who see the link can open it."""
     audience, owner = target.audience or PUBLIC, target.creator
     writer = origin.owner or origin.author
@@ -84,16 +98,18 @@ def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
     if audience == followed_team(view.circles.get(origin.audience)):
         return None
     # Each person has trusted people of their own, and only the user's are known here.
-    are_known = origin.audience != PUBLIC and (writer == view.me or name_in(origin.audience) is not None)
+    are_readers_known = origin.audience != PUBLIC and (
+        writer == view.me or name_in(origin.audience) is not None
+    )
     if owner is not None and owner != view.me and name_in(audience) is None:
-        if are_known and view.readers(origin.audience) <= {owner}:
+        if are_readers_known and view.readers(origin.audience) <= {owner}:
             return None
         name = view.name(owner)[0]
         return f"people whom {name} trusts" if audience == TRUSTED else f"{name} and you"
-    if are_known and not widens(audience, origin.audience, view):
+    if are_readers_known and not widens(audience, origin.audience, view):
         return None
     return "people whom you trust" if audience == TRUSTED else readers_in_words(view, audience)
 
 
-def _some(names: Sequence[str]) -> str:
+def _quote_names(names: Sequence[str]) -> str:
     return summarise_names([f'"{name}"' for name in names], _MAX_LISTED_NAMES)

@@ -27,15 +27,15 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import discarded_batches, note_discarded
 from pknd.storage.store.records.states import state_of
 
-_BURST, _RATE = 4000, 1000
+_MESSAGE_BURST, _MESSAGE_RATE = 4000, 1000
 """Rate limit per peer: burst size, and messages per second. Above it, the connection is read more slowly."""
-_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10, m.Discarded: 10}
+_MESSAGE_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10, m.Discarded: 10}
 """Rate-limit costs of expensive messages, which traverse a whole draft or are forwarded to a whole circle."""
-_VISITS = 100
+_VISITS_PER_MESSAGE = 100
 """Number of visited nodes in a draft's tree that count as one message in the rate limit."""
-_HEARD_BURST, _HEARD_RATE = 512, 20
+_ANNOUNCEMENT_BURST, _ANNOUNCEMENT_RATE = 512, 20
 """Burst and rate limit on a peer's announcements. More are ignored, as forwarding slows all connections."""
-_MESSAGE_BYTES = 512
+_MESSAGE_OVERHEAD_BYTES = 512
 
 
 @dataclass(slots=True)
@@ -52,84 +52,90 @@ class Colleagues:
         network: Network,
         reach: Callable[[m.Contact, Connection | None], Awaitable[None]],
     ) -> None:
-        self._env, self._people, self.network, self._reach = env, people, network, reach
+        self._env, self._people, self.network, self._connect = env, people, network, reach
         self.me = m.Contact(env.keys.device, env.keys.author)
         self.tasks = Tasks()
         self._presence = Presence()
-        self._heard = Wakeup()
-        self._count = 0
+        self._presence_changed = Wakeup()
+        self._announcement_number = 0
         self._outboxes: dict[Connection, _Outbox] = {}
-        self._buckets: dict[Connection, TokenBucket] = {}
-        self._heard_from: dict[Connection, TokenBucket] = {}
-        self._dialled: set[m.Contact] = set()
+        self._message_buckets: dict[Connection, TokenBucket] = {}
+        self._announcement_buckets: dict[Connection, TokenBucket] = {}
+        self._dialling: set[m.Contact] = set()
 
     async def run(self) -> None:
         """Expire the "I am editing" announcements that their senders have stopped repeating."""
         while True:
-            due = self._presence.next_expiry
-            await self._heard.wait(None if due is None else max(due - self._env.monotonic(), 0))
-            before = len(self._presence.active_announcements())
+            next_expiry = self._presence.next_expiry
+            await self._presence_changed.wait(
+                None if next_expiry is None else max(next_expiry - self._env.monotonic(), 0)
+            )
+            count_before = len(self._presence.active_announcements())
             self._presence.expire(self._env.monotonic())
-            if len(self._presence.active_announcements()) != before:
+            if len(self._presence.active_announcements()) != count_before:
                 self._env.store.changes.tell(Topic.WRITING)
 
-    def writing(self, item: Cid) -> list[m.Writing]:
+    def announcements(self, item: Cid) -> list[m.Writing]:
         view = self._people.view
         return [
-            one
-            for one in self._presence.active_announcements(item)
-            if is_writer(view, one.circle, one.writer.author)
+            announcement
+            for announcement in self._presence.active_announcements(item)
+            if is_writer(view, announcement.circle, announcement.writer.author)
         ]
 
-    def announce(self, item: Cid, circle: str, *, left: bool = False) -> None:
-        self._count = max(self._count + 1, self._env.now())
-        self._spread(m.Writing(item, circle, self.me, self._count, left), None)
+    def announce(self, item: Cid, circle: str, *, has_left: bool = False) -> None:
+        self._announcement_number = max(self._announcement_number + 1, self._env.now())
+        self._record_and_forward(m.Writing(item, circle, self.me, self._announcement_number, has_left), None)
 
-    def hear(self, connection: Connection, said: m.Writing) -> None:
+    def on_announcement(self, connection: Connection, announcement: m.Writing) -> None:
         view, now = self._people.view, self._env.monotonic()
         if (
-            self._heard_from.setdefault(connection, TokenBucket(_HEARD_BURST, _HEARD_RATE, now)).try_consume(
-                1, now
+            self._announcement_buckets.setdefault(
+                connection, TokenBucket(_ANNOUNCEMENT_BURST, _ANNOUNCEMENT_RATE, now)
+            ).try_consume(1, now)
+            and announcement.writer.device != self.me.device
+            and is_member(view, announcement.circle, connection.peer.author)
+            and (is_writer if not announcement.left else is_member)(
+                view, announcement.circle, announcement.writer.author
             )
-            and said.writer.device != self.me.device
-            and is_member(view, said.circle, connection.peer.author)
-            and (is_writer if not said.left else is_member)(view, said.circle, said.writer.author)
         ):
-            self._spread(said, connection.peer.device)
+            self._record_and_forward(announcement, connection.peer.device)
 
-    def met(self, connection: Connection) -> None:
-        for said in self._presence.active_announcements():
-            self._tell(connection, said)
+    def on_connected(self, connection: Connection) -> None:
+        for announcement in self._presence.active_announcements():
+            self._send_if_member(connection, announcement)
 
-    def ended(self, connection: Connection) -> None:
-        self._buckets.pop(connection, None)
-        self._heard_from.pop(connection, None)
+    def on_disconnected(self, connection: Connection) -> None:
+        self._message_buckets.pop(connection, None)
+        self._announcement_buckets.pop(connection, None)
         if self._presence.next_expiry is not None:
             self._presence.on_neighbour_lost(connection.peer.device, self._env.monotonic())
-            self._heard.set()
+            self._presence_changed.set()
 
-    def _spread(self, said: m.Writing, source: DeviceId | None) -> None:
-        before = len(self._presence.active_announcements(said.item))
-        if not self._presence.add_announcement(said, source, self._env.monotonic()):
+    def _record_and_forward(self, announcement: m.Writing, source: DeviceId | None) -> None:
+        count_before = len(self._presence.active_announcements(announcement.item))
+        if not self._presence.add_announcement(announcement, source, self._env.monotonic()):
             return
-        self._heard.set()
-        if len(self._presence.active_announcements(said.item)) != before:
+        self._presence_changed.set()
+        if len(self._presence.active_announcements(announcement.item)) != count_before:
             self._env.store.changes.tell(Topic.WRITING)
         for device, connection in self.network.connections.items():
-            if device not in (source, said.writer.device):
-                self._tell(connection, said)
+            if device not in (source, announcement.writer.device):
+                self._send_if_member(connection, announcement)
 
-    def _tell(self, connection: Connection, said: m.Writing) -> None:
-        if is_member(self._people.view, said.circle, connection.peer.author):
-            self.send(connection, said)
+    def _send_if_member(self, connection: Connection, announcement: m.Writing) -> None:
+        if is_member(self._people.view, announcement.circle, connection.peer.author):
+            self.send(connection, announcement)
 
-    async def discard(self, item: Cid, own: Clock) -> None:
+    async def record_discarded(self, item: Cid, own_clock: Clock) -> None:
         """Remember batches that the user has discarded, since colleagues may have copies."""
-        if own:
-            await self._env.store.write(lambda db: note_discarded(db, item, own))
-            await self.tell_discarded(item, [one.writer.device for one in self.writing(item)])
+        if own_clock:
+            await self._env.store.write(lambda db: note_discarded(db, item, own_clock))
+            await self.send_discarded(
+                item, [announcement.writer.device for announcement in self.announcements(item)]
+            )
 
-    async def tell_discarded(self, item: Cid, devices: Iterable[DeviceId]) -> None:
+    async def send_discarded(self, item: Cid, devices: Iterable[DeviceId]) -> None:
         if not (clock := await self._env.store.read(lambda db: discarded_batches(db, item))):
             return
         circle = await self._env.store.read(lambda db: state_of(db, item).circle)
@@ -137,31 +143,31 @@ class Colleagues:
             if is_writer(self._people.view, circle or "", connection.peer.author):
                 self.send(connection, m.Discarded(item, tuple(clock.items())))
 
-    async def pace(self, connection: Connection, message: m.Message, visits: int) -> None:
+    async def throttle(self, connection: Connection, message: m.Message, visits: int) -> None:
         now = self._env.monotonic()
-        bucket = self._buckets.setdefault(connection, TokenBucket(_BURST, _RATE, now))
-        if wait := bucket.charge(_COSTS.get(type(message), 1) + visits // _VISITS, now):
-            await asyncio.sleep(wait)
+        bucket = self._message_buckets.setdefault(connection, TokenBucket(_MESSAGE_BURST, _MESSAGE_RATE, now))
+        if delay := bucket.charge(_MESSAGE_COSTS.get(type(message), 1) + visits // _VISITS_PER_MESSAGE, now):
+            await asyncio.sleep(delay)
 
     def send(self, connection: Connection, message: m.Message) -> None:
         """Queue a message without waiting, so that one slow peer does not hold up the others."""
         if (outbox := self._outboxes.get(connection)) is None:
             outbox = self._outboxes[connection] = _Outbox()
-            self.tasks.begin(self._empty(connection, outbox))
+            self.tasks.begin(self._drain_outbox(connection, outbox))
         if outbox.size <= 2 * MAX_TREE_BYTES:
             outbox.messages.append(message)
-            outbox.size += _size(message)
+            outbox.size += _estimate_size(message)
             if outbox.size > 2 * MAX_TREE_BYTES:
                 self.tasks.begin(connection.close(CloseCode.TOO_SLOW, "the peer takes too few steps"))
 
-    async def _empty(self, connection: Connection, outbox: _Outbox) -> None:
+    async def _drain_outbox(self, connection: Connection, outbox: _Outbox) -> None:
         try:
             with suppress(ConnectionClosed):
                 while messages := outbox.messages:
                     outbox.messages = []
                     for message in messages:
                         await connection.send(message)
-                        outbox.size -= _size(message)
+                        outbox.size -= _estimate_size(message)
         finally:
             del self._outboxes[connection]
 
@@ -170,16 +176,16 @@ class Colleagues:
 
         The peer that told us about that device may help to make the connection.
         """
-        if contact not in self._dialled:
-            self._dialled.add(contact)
+        if contact not in self._dialling:
+            self._dialling.add(contact)
             friend = self.network.connections.get(
                 self._presence.source_of(item, contact.device) or contact.device
             )
-            task = self.tasks.begin(self._reach(contact, friend))
-            task.add_done_callback(lambda _: self._dialled.discard(contact))
+            task = self.tasks.begin(self._connect(contact, friend))
+            task.add_done_callback(lambda _: self._dialling.discard(contact))
 
 
-def _size(message: m.Message) -> int:
+def _estimate_size(message: m.Message) -> int:
     if isinstance(message, m.Steps | m.Submit):
-        return _MESSAGE_BYTES + sum(len(one.steps) for one in message.batches)
-    return _MESSAGE_BYTES + (len(message.start.text) if isinstance(message, m.Begin) else 0)
+        return _MESSAGE_OVERHEAD_BYTES + sum(len(batch.steps) for batch in message.batches)
+    return _MESSAGE_OVERHEAD_BYTES + (len(message.start.text) if isinstance(message, m.Begin) else 0)

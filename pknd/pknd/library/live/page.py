@@ -23,7 +23,7 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.teams.team import readers_of
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.library.versions.item_text import held_versions, read_wording
+from pknd.library.versions.item_text import load_versions, read_merged_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.drafts import draft_rows
@@ -34,7 +34,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
 _MAX_DRAFT_VERSIONS = 64
-ARRIVAL_SECONDS = 10.0
+SUCCESSOR_WAIT_SECONDS = 10.0
 """Longest wait for the successor of a page that has gone."""
 
 
@@ -51,13 +51,13 @@ class Page:
     state: ItemState
     level: int
     """The level of the shown text. That of `state` rises before an erasure's text has arrived."""
-    made: Mapping[Cid, bytes]
+    draft_fields: Mapping[Cid, bytes]
     """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
     erased: frozenset[Cid]
     """The erased versions and their direct predecessors. A draft based on one may contain erased text."""
-    older: frozenset[int]
+    legacy_trees: frozenset[int]
     """The numbers of the trees of release 0.4 that have outlasted all of the page's drops."""
-    is_arriving: bool
+    awaits_text: bool
     """Whether the text that remains after an erasure is still to arrive."""
 
     @property
@@ -65,10 +65,10 @@ class Page:
         return not self.state.heads or self.state.ended is not None
 
     @property
-    def published(self) -> Clock:
-        return merge_clocks(map(read_draft_clock, self.made.values()))
+    def published_clock(self) -> Clock:
+        return merge_clocks(map(read_draft_clock, self.draft_fields.values()))
 
-    def obstacle(self, view: PeopleView) -> str | None:
+    def refusal_reason(self, view: PeopleView) -> str | None:
         """Return the reason why the user cannot edit the page live with others, or None if they can."""
         state = self.state
         if self.is_gone:
@@ -79,28 +79,30 @@ class Page:
             return "left"
         return None if state.kind == PAGE and is_writer(view, state.circle or "", view.me) else "reader"
 
-    def has_erased(self, versions: Collection[Cid], number: int = 0) -> bool:
+    def has_erased(self, versions: Collection[Cid], draft_number: int = 0) -> bool:
         """Tell whether the whole page, or text in one of `versions`, was erased.
 
-        `number` is the id of a stored draft based on `versions`.
+        `draft_number` is the id of a stored draft based on `versions`.
         """
-        return self.is_gone or (number not in self.older and not self.erased.isdisjoint(versions))
+        return self.is_gone or (
+            draft_number not in self.legacy_trees and not self.erased.isdisjoint(versions)
+        )
 
-    def bases(self, tree: StepTree, clock: Clock) -> list[Cid]:
+    def base_versions(self, tree: StepTree, clock: Clock) -> list[Cid]:
         """List the page versions that a shared draft started from, or that were published from it.
 
         `tree` is the draft's edit history. Versions with edits beyond the vector clock `clock` are left out.
         """
-        made = (
+        published_ids = (
             cid
-            for cid, one in self.made.items()
-            if is_same_draft(one, tree.key) and clock_covers(clock, read_draft_clock(one))
+            for cid, field in self.draft_fields.items()
+            if is_same_draft(field, tree.key) and clock_covers(clock, read_draft_clock(field))
         )
-        return [*made, *tree.start.versions]
+        return [*published_ids, *tree.start.versions]
 
     def is_ahead_of(self, tree: StepTree) -> bool:
         """Tell whether the page has changes that the shared draft `tree` lacks, such as an offline edit."""
-        return not set(self.state.text_merge.merged) <= set(self.bases(tree, tree.clock))
+        return not set(self.state.text_merge.merged) <= set(self.base_versions(tree, tree.clock))
 
 
 def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> Page:
@@ -109,35 +111,41 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
         " AND has_draft ORDER BY time DESC LIMIT ?",
         (item, PAGE, _MAX_DRAFT_VERSIONS),
     )
-    made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}
-    every, state = drops_of(db, item), state_of(db, item)
-    drops = [one for one in every if one.record.author == me or has_admin_right(db, one.record)]
-    erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
+    draft_fields = {
+        version.id: field for (block,) in versions if (field := body_of(version := decoded(block)).draft)
+    }
+    all_drops, state = drops_of(db, item), state_of(db, item)
+    drops = [drop for drop in all_drops if drop.record.author == me or has_admin_right(db, drop.record)]
+    erased = frozenset(cid for drop in drops for cid in (*drop.record.replaces, *drop.over))
     trees, level = draft_rows(db, item) if drops else [], shown_level(db, state)
-    older = frozenset(row.number for row in trees if row.drops == len(every))
-    dropped = erased.union(*(one.record.replaces for one in every))
-    lacks_version = any(_lacks_survivor(db, state, one) for one in drops if one.about not in dropped)
-    lacks_text = bool(state.heads) and (
-        state.max_level > level
-        or shows_text_before(db, state, (one.about for one in every if one.about))
-        or (bool(drops) and read_wording(db, files, state.text_merge) is None)
+    legacy_trees = frozenset(row.number for row in trees if row.drops == len(all_drops))
+    dropped = erased.union(*(drop.record.replaces for drop in all_drops))
+    is_version_missing = any(
+        _is_survivor_missing(db, state, drop) for drop in drops if drop.about not in dropped
     )
-    is_arriving = (lacks_version or lacks_text) and not state.ended
-    return Page(state, level, made, erased - set(state.text_merge.merged), older, is_arriving)
+    is_text_missing = bool(state.heads) and (
+        state.max_level > level
+        or shows_older_text(db, state, (drop.about for drop in all_drops if drop.about))
+        or (bool(drops) and read_merged_text(db, files, state.text_merge) is None)
+    )
+    awaits_text = (is_version_missing or is_text_missing) and not state.ended
+    return Page(state, level, draft_fields, erased - set(state.text_merge.merged), legacy_trees, awaits_text)
 
 
-def _lacks_survivor(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
+def _is_survivor_missing(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
     """Tell whether a drop came before the version that stays. A later text ends the wait for that."""
     is_missing = drop.about is not None and not time_of(db, drop.about)
-    return is_missing and drop.record.time > _newest(db, state.text_merge.merged)
+    return is_missing and drop.record.time > _newest_time(db, state.text_merge.merged)
 
 
-def shows_text_before(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
+def shows_older_text(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
     """Tell whether readers see a stand-in that is older than one of `versions`."""
-    return bool(state.text_merge.awaited) and _newest(db, state.text_merge.merged) < _newest(db, versions)
+    return bool(state.text_merge.awaited) and _newest_time(db, state.text_merge.merged) < _newest_time(
+        db, versions
+    )
 
 
-def _newest(db: sqlite3.Connection, versions: Iterable[Cid]) -> int:
+def _newest_time(db: sqlite3.Connection, versions: Iterable[Cid]) -> int:
     return max((time_of(db, cid) or 0 for cid in versions), default=0)
 
 
@@ -146,32 +154,36 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
 
     Words found in the result are known not to be erased.
     """
-    left = held_versions(db, [one.about for one in drops_of(db, item) if one.about][-1:])
+    survivors = load_versions(db, [drop.about for drop in drops_of(db, item) if drop.about][-1:])
     wordings = (
         state_of(db, item).text_merge,
-        *(wording_of(one.record) for one in left if one.record.is_item),
+        *(wording_of(survivor.record) for survivor in survivors if survivor.record.is_item),
     )
-    texts = filter(None, (read_wording(db, files, one) for one in wordings))
-    return "\n".join(part for one in texts for part in (one.title, *one.tags, one.text))
+    texts = filter(None, (read_merged_text(db, files, wording) for wording in wordings))
+    return "\n".join(part for text in texts for part in (text.title, *text.tags, text.text))
 
 
-def read_start(
-    db: sqlite3.Connection, files: BlockFiles, page: Page, after: DraftStart | None
+def read_draft_start(
+    db: sqlite3.Connection, files: BlockFiles, page: Page, previous: DraftStart | None
 ) -> DraftStart | None:
     """Build the initial content of a new shared draft from the page's current text.
 
-    `after` is the initial content of the draft to replace. The result is dated later, so peers prefer it.
-    Return None if the text is not Markdown, too long or not stored, or if this machine lags behind `after`.
+    `previous` is the initial content of the draft to replace. The result is dated later, so peers prefer it.
+    Return None if the text is not Markdown, too long or not stored, or if this machine lags behind
+    `previous`.
     """
-    now = read_wording(db, files, page.state.text_merge)
-    if now is None or now.media_type != MARKDOWN or len(now.ids) > REPLACES:
+    current = read_merged_text(db, files, page.state.text_merge)
+    if current is None or current.media_type != MARKDOWN or len(current.ids) > REPLACES:
         return None
     # A version has no hidden comments, but a merge can make code look like one.
-    if len(now.text.encode()) > MAX_TEXT_BYTES or without_comments(now.text, MARKDOWN) != now.text:
+    if (
+        len(current.text.encode()) > MAX_TEXT_BYTES
+        or without_comments(current.text, MARKDOWN) != current.text
+    ):
         return None
-    time = max(one.record.time for one in now.versions)
-    if after is not None and time <= after.time:
-        if any(time_of(db, cid) is None for cid in after.versions if cid not in page.erased):
+    time = max(version.record.time for version in current.versions)
+    if previous is not None and time <= previous.time:
+        if any(time_of(db, cid) is None for cid in previous.versions if cid not in page.erased):
             return None
-        time = after.time + 1
-    return DraftStart(now.ids, time, now.title, now.tags, now.text)
+        time = previous.time + 1
+    return DraftStart(current.ids, time, current.title, current.tags, current.text)

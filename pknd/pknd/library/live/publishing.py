@@ -28,11 +28,16 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.plan import SharedEdit
-from pknd.library.editing.restating import restated
+from pknd.library.editing.restating import draft_current_text
 from pknd.library.live.page import Page
 from pknd.library.live.stored import StoredDraft
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.versions.item_text import held_versions, read_wording, text_of, wording_for
+from pknd.library.versions.item_text import (
+    load_versions,
+    merge_version_texts,
+    plan_version_merge,
+    read_merged_text,
+)
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.drafts import Standing
 
@@ -53,92 +58,105 @@ def plan_version(
     tree = draft.tree
     batches = tree.batches(tree.branch(head))
     clock = clock_of(batches)
-    held = held_versions(db, page.bases(tree, clock))
-    if not held:
+    versions = load_versions(db, page.base_versions(tree, clock))
+    if not versions:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit it again")
-    made = [one for one in held if one.record.id not in tree.start.versions]
+    published = [version for version in versions if version.record.id not in tree.start.versions]
     # A version with a greater clock has the text of one with a lesser, even if it does not replace it.
-    newest = Ancestry({one.record.id: one.record.replaces for one in held}).newest(
-        [one.record.id for one in made]
+    newest = Ancestry({version.record.id: version.record.replaces for version in versions}).newest(
+        [version.record.id for version in published]
     )
-    bases = [one for one in made if one.record.id in newest] or held
-    last = max(bases, key=lambda one: sum(read_draft_clock(page.made.get(one.record.id, b"")).values()))
-    then = text_of(db, files, [last] if made else bases)
-    if made and then and request.title == tree.start.title and not body_of(last.record).own_title:
+    bases = [version for version in published if version.record.id in newest] or versions
+    latest = max(
+        bases,
+        key=lambda version: sum(read_draft_clock(page.draft_fields.get(version.record.id, b"")).values()),
+    )
+    base_text = merge_version_texts(db, files, [latest] if published else bases)
+    if published and base_text and request.title == tree.start.title and not body_of(latest.record).own_title:
         # Nobody has touched the draft's title, while that of the page may have followed the text.
-        request = replace(request, title=then.title)
-    if then is not None and len(then.versions) == 1 and len(bases) == 1:
-        said = (
+        request = replace(request, title=base_text.title)
+    if base_text is not None and len(base_text.versions) == 1 and len(bases) == 1:
+        requested = (
             request.text,
-            request.title or then.title,
-            then.tags if request.tags is None else clean_tags(request.tags),
+            request.title or base_text.title,
+            base_text.tags if request.tags is None else clean_tags(request.tags),
         )
-        if said == (then.own_text(db, files, me), then.title, then.tags):
-            return last.record
-    known = [read_draft_clock(page.made[one.record.id]) for one in made]
-    typists = {one.author for one in batches if not any(map(one.is_in, known))}
-    shown = [last] if made else bases
+        if requested == (base_text.with_hidden_comments(db, files, me), base_text.title, base_text.tags):
+            return latest.record
+    published_clocks = [read_draft_clock(page.draft_fields[version.record.id]) for version in published]
+    typists = {batch.author for batch in batches if not any(map(batch.is_in, published_clocks))}
+    shown_versions = [latest] if published else bases
     shared = SharedEdit(
-        tuple(one.record.id for one in bases),
+        tuple(version.record.id for version in bases),
         tuple(sorted(typists - {me}))[:MAX_CO_WRITERS],
         write_draft_field(tree.key, clock),
         is_by_others=draft.standing is not Standing.ALONE or bool(typists - {me}),
     )
-    return replace(request, shown=tuple(cid_text(one.record.id) for one in shown), base=None), shared
+    return replace(
+        request, shown=tuple(cid_text(version.record.id) for version in shown_versions), base=None
+    ), shared
 
 
-def plan_join(
-    db: sqlite3.Connection, files: BlockFiles, page: Page, own: Cid, me: AuthorId, *, is_new: bool
+def plan_merge(
+    db: sqlite3.Connection, files: BlockFiles, page: Page, own_version: Cid, me: AuthorId, *, is_new: bool
 ) -> UnsignedVersion | None:
-    """Prepare a merge of the user's version `own` with a concurrent version from the same shared draft.
+    """Prepare a merge of the user's version `own_version` with a concurrent version from the same shared
+    draft.
 
     An ordinary merge would duplicate the words that both contain. Return None if there is nothing to merge.
-    If the other version has all edits of `own`, its author merges, unless `own` was just published
+    If the other version has all edits of `own_version`, its author merges, unless `own_version` was just
+    published
     (`is_new`).
     """
     state = page.state
-    if own not in state.heads or own not in page.made or state.is_trashed:
+    if own_version not in state.heads or own_version not in page.draft_fields or state.is_trashed:
         return None
-    field, clock = page.made[own], read_draft_clock(page.made[own])
-    for other in (cid for cid in state.heads if is_same_draft(page.made.get(cid, b""), field)):
-        theirs = read_draft_clock(page.made[other])
-        if theirs == clock or (clock_covers(theirs, clock) and not is_new):
+    field, clock = page.draft_fields[own_version], read_draft_clock(page.draft_fields[own_version])
+    for other_version in (
+        cid for cid in state.heads if is_same_draft(page.draft_fields.get(cid, b""), field)
+    ):
+        other_clock = read_draft_clock(page.draft_fields[other_version])
+        if other_clock == clock or (clock_covers(other_clock, clock) and not is_new):
             continue
-        pair = held_versions(db, (own, other))
-        wording = wording_for(db, pair)
-        if len(wording.plan) != len(pair) or (text := _joined_text(db, files, page, wording)) is None:
+        pair = load_versions(db, (own_version, other_version))
+        wording = plan_version_merge(db, pair)
+        if len(wording.plan) != len(pair) or (text := _merge_texts(db, files, page, wording)) is None:
             continue
-        alone = wording_of(pair[0].record)._replace(title=wording.title, tags=wording.tags)
-        if (draft := restated(db, files, state._replace(text_merge=alone), me, [other])) is not None:
-            whole = with_earlier_comments(db, files, pair, text, me)
-            data = whole.encode()
+        own_wording = wording_of(pair[0].record)._replace(title=wording.title, tags=wording.tags)
+        if (
+            draft := draft_current_text(
+                db, files, state._replace(text_merge=own_wording), me, [other_version]
+            )
+        ) is not None:
+            full_text = with_earlier_comments(db, files, pair, text, me)
+            data = full_text.encode()
             return replace(
                 draft,
-                parsed=replace(draft.parsed, text=whole, data=data, size=len(data), links=links_of(text)),
+                parsed=replace(draft.parsed, text=full_text, data=data, size=len(data), links=links_of(text)),
                 is_by_others=True,
-            ).with_fields(joined=True, draft=write_draft_field(field, merge_clocks((clock, theirs))))
+            ).with_fields(joined=True, draft=write_draft_field(field, merge_clocks((clock, other_clock))))
     return None
 
 
-def _joined_text(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: TextMerge) -> str | None:
+def _merge_texts(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: TextMerge) -> str | None:
     """Merge the texts of two versions published from one shared draft, without doubling their common edits.
 
     Return None if a text is missing, the texts differ too much, or the ordinary three-way merge is enough.
     """
-    (older, _), (newer, below) = wording.plan
-    clocks = [read_draft_clock(page.made[cid]) for cid in (older, newer)]
-    one, other = (read_wording(db, files, TextMerge(((cid, ()),))) for cid in (older, newer))
-    if one is None or other is None:
+    (older, _), (newer, base_plan) = wording.plan
+    clocks = [read_draft_clock(page.draft_fields[cid]) for cid in (older, newer)]
+    older_text, newer_text = (read_merged_text(db, files, TextMerge(((cid, ()),))) for cid in (older, newer))
+    if older_text is None or newer_text is None:
         return None
     if clock_covers(*clocks) or clock_covers(*clocks[::-1]):
-        return (one if clock_covers(*clocks) else other).text
-    common = {tab: min(seq, clocks[1].get(tab, 0)) for tab, seq in clocks[0].items()}
-    base = read_wording(db, files, TextMerge(below))
+        return (older_text if clock_covers(*clocks) else newer_text).text
+    common_clock = {tab: min(seq, clocks[1].get(tab, 0)) for tab, seq in clocks[0].items()}
+    base = read_merged_text(db, files, TextMerge(base_plan))
     if base is None or clock_covers(
-        merge_clocks(read_draft_clock(page.made.get(cid, b"")) for cid in base.ids), common
+        merge_clocks(read_draft_clock(page.draft_fields.get(cid, b"")) for cid in base.ids), common_clock
     ):
         return None
     try:
-        return rejoin_texts(base.text, one.text, other.text)
+        return rejoin_texts(base.text, older_text.text, newer_text.text)
     except TooDifferent:
         return None

@@ -14,8 +14,8 @@ from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.page import Page, is_member, is_writer, read_page, read_start
-from pknd.library.live.point import forget_texts_of
+from pknd.library.live.page import Page, is_member, is_writer, read_draft_start, read_page
+from pknd.library.live.point import delete_discarded_texts
 from pknd.library.live.stored import StoredDraft
 from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
@@ -23,7 +23,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import Standing, delete_drafts, discarded_batches
 
-_PATIENCE_SECONDS = 2.5
+_DRAFT_WAIT_SECONDS = 2.5
 """Time to wait for the draft of people already editing. Then the user starts one, and the two merge later."""
 _MAX_DIALLED_WRITERS = 3
 _MAX_DIALS_PER_ROUND = 12
@@ -31,7 +31,7 @@ _MAX_DIALS_PER_ROUND = 12
 _REDIAL_SECONDS = 5.0
 _MAX_PEERS = 64
 _MAX_EARLIER_DRAFTS = 4
-_RETURN_MS = 10 * 60_000
+_RESUME_WINDOW_MS = 10 * 60_000
 """A writer who is back within this time goes on with her colleagues. Later she is asked first."""
 _PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
 
@@ -45,146 +45,180 @@ class Room:
         page: Page,
         drafts: Sequence[StoredDraft],
         *,
-        resumes: bool,
+        is_reconnecting: bool,
     ) -> None:
         self._env, self.people, self.colleagues, self.page = env, people, colleagues, page
         self.item, self.circle = page.state.item, page.state.circle or ""
         self.tabs: dict[bytes, Wakeup] = {}
-        self.ended: str | None = None
+        self.end_reason: str | None = None
         self.is_behind = False
         """Whether the page has changes, made outside the draft, that the draft lacks."""
         self.drafts = list(drafts)
-        self.current = self._resumed(resumes=resumes)
-        self.inherited: Clock = self.current.tree.merged_clock() if self.current and not resumes else {}
+        self.current_draft = self._choose_draft_to_resume(is_reconnecting=is_reconnecting)
+        self.loaded_clock: Clock = (
+            self.current_draft.tree.merged_clock() if self.current_draft and not is_reconnecting else {}
+        )
         """The batches that came from the disk. Their writers may have discarded them since."""
-        self._discarded: dict[m.Contact, Clock] = {}
-        self.keys = {one.tree.key for one in drafts}
+        self._discarded_clocks: dict[m.Contact, Clock] = {}
+        self.draft_keys = {draft.tree.key for draft in drafts}
         """All drafts that the room has had. A tab in any other one must keep its own text."""
         # A clock that is behind must not make a newcomer the host.
-        since = min(max([0, *(one.count + 1 for one in self._others())]), env.now() + MAX_AHEAD_MS)
-        self.session = LiveSession(
-            self.item, colleagues.me, max(since, env.now()), self.current.tree if self.current else None
+        since = min(
+            max([0, *(announcement.count + 1 for announcement in self._other_announcements())]),
+            env.now() + MAX_AHEAD_MS,
         )
-        self._patience = env.monotonic() + (_PATIENCE_SECONDS if self._others() else 0)
+        self.session = LiveSession(
+            self.item,
+            colleagues.me,
+            max(since, env.now()),
+            self.current_draft.tree if self.current_draft else None,
+        )
+        self._draft_deadline = env.monotonic() + (_DRAFT_WAIT_SECONDS if self._other_announcements() else 0)
         self._connections: dict[DeviceId, Connection] = {}
         self._greeted: set[Connection] = set()
-        self._dialled: dict[m.Contact, float] = {}
-        self._saving = asyncio.Lock()
+        self._redial_times: dict[m.Contact, float] = {}
+        self._save_lock = asyncio.Lock()
         self._timer: asyncio.TimerHandle | None = None
         self._changed = env.store.changes.wakeup(*_PAGE_TOPICS, Topic.WRITING, Topic.CONNECTIONS)
 
-    def _others(self) -> list[m.Writing]:
-        found = self.colleagues.writing(self.item)
-        return [one for one in found if one.writer != self.colleagues.me and one.circle == self.circle]
+    def _other_announcements(self) -> list[m.Writing]:
+        announcements = self.colleagues.announcements(self.item)
+        return [
+            announcement
+            for announcement in announcements
+            if announcement.writer != self.colleagues.me and announcement.circle == self.circle
+        ]
 
-    def _resumed(self, *, resumes: bool) -> StoredDraft | None:
-        """Choose the saved draft for the editor to continue, or None. `resumes`: a tab is reconnecting.
+    def _choose_draft_to_resume(self, *, is_reconnecting: bool) -> StoredDraft | None:
+        """Choose the saved draft for the editor to continue, or None.
+
+        `is_reconnecting`: a tab is reconnecting.
 
         The other saved drafts are set aside, and merged in only if the user agrees.
         """
-        last = next((one for one in reversed(self.drafts) if one.standing is not Standing.EARLIER), None)
-        if last is not None and not resumes:
-            has_company = any(one.writer.author != self.colleagues.me.author for one in self._others())
-            is_old = last.time + _RETURN_MS < self._env.now()
-            is_private = has_company and (last.standing is Standing.ALONE or is_old)
-            is_outdated = not self._others() and self.page.is_ahead_of(last.tree)
+        last = next(
+            (draft for draft in reversed(self.drafts) if draft.standing is not Standing.EARLIER), None
+        )
+        if last is not None and not is_reconnecting:
+            has_cowriters = any(
+                announcement.writer.author != self.colleagues.me.author
+                for announcement in self._other_announcements()
+            )
+            is_old = last.time + _RESUME_WINDOW_MS < self._env.now()
+            is_private = has_cowriters and (last.standing is Standing.ALONE or is_old)
+            is_outdated = not self._other_announcements() and self.page.is_ahead_of(last.tree)
             is_outdated |= self.page.has_erased(last.tree.start.versions)
-            if is_private or is_outdated or clock_covers(self.page.published, last.tree.merged_clock()):
+            if is_private or is_outdated or clock_covers(self.page.published_clock, last.tree.merged_clock()):
                 last = None
-        for one in self.drafts:
-            if one is last:
-                one.was_open = resumes
+        for draft in self.drafts:
+            if draft is last:
+                draft.was_open = is_reconnecting
             else:
-                one.standing = Standing.EARLIER
+                draft.standing = Standing.EARLIER
         return last
 
     async def run(self) -> None:
         """Keep the editing session up to date with the page, permissions and other writers, until it ends."""
-        env, seen, repeat = self._env, -1, 0.0
-        while self.ended is None:
-            if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
-                seen = count
+        env, seen_count, next_announcement = self._env, -1, 0.0
+        while self.end_reason is None:
+            if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen_count:
+                seen_count = count
                 self.page = await env.store.read(
                     lambda db: read_page(db, env.store.files, self.item, env.keys.author)
                 )
-            is_erased = self.current is not None and self._is_erased(self.current)
-            own = await env.store.read(lambda db: discarded_batches(db, self.item))
-            self._discarded[self.colleagues.me] = own
+            is_erased = self.current_draft is not None and self._is_erased(self.current_draft)
+            own_discarded = await env.store.read(lambda db: discarded_batches(db, self.item))
+            self._discarded_clocks[self.colleagues.me] = own_discarded
             # The room may have ended meanwhile, and must not announce itself again.
-            if reason := self.ended or ("erased" if is_erased else self.page.obstacle(self.people.view)):
+            if reason := self.end_reason or (
+                "erased" if is_erased else self.page.refusal_reason(self.people.view)
+            ):
                 self.end(reason)
                 return
-            if env.monotonic() >= repeat:
-                repeat = env.monotonic() + REPEAT_SECONDS
+            if env.monotonic() >= next_announcement:
+                next_announcement = env.monotonic() + REPEAT_SECONDS
                 self._greeted.clear()
-                self._dialled.clear()
+                self._redial_times.clear()
                 self.colleagues.announce(self.item, self.circle)
-            self._seek()
-            await self._renew()
+            self._contact_writers()
+            await self._start_draft_if_needed()
             self.is_behind = self.session.tree is not None and self.page.is_ahead_of(self.session.tree)
             self.advance()
             # A tab that reads no events saves nothing, and so would let the drafts pile up.
             if len(self.drafts) > _MAX_EARLIER_DRAFTS + 1:
                 await self.save()
-            due = min(repeat, self._patience) if self.session.tree is None else repeat
-            await self._changed.wait(max(due - env.monotonic(), 0))
+            wake_time = (
+                min(next_announcement, self._draft_deadline)
+                if self.session.tree is None
+                else next_announcement
+            )
+            await self._changed.wait(max(wake_time - env.monotonic(), 0))
 
-    def _seek(self) -> None:
+    def _contact_writers(self) -> None:
         """Contact the page's other editors: greet those already connected, and connect to a few more."""
         session, connections = self.session, self.colleagues.network.connections
-        others = sorted((one.writer for one in self._others()), key=lambda one: one.device)
-        for connection in (connections[one.device] for one in others if one.device in connections):
+        others = sorted(
+            (announcement.writer for announcement in self._other_announcements()),
+            key=lambda contact: contact.device,
+        )
+        for connection in (
+            connections[contact.device] for contact in others if contact.device in connections
+        ):
             is_new = connection.peer.device not in session.peers and connection not in self._greeted
-            if is_new and self._admits(connection):
+            if is_new and self._is_peer_writer(connection):
                 self._greeted.add(connection)
                 self.colleagues.send(connection, session.greeting())
         # Each writer calls the first few, so all meet without a connection between every two.
-        for one in others[:_MAX_DIALLED_WRITERS]:
-            is_due = self._dialled.get(one, 0) <= self._env.monotonic()
-            if is_due and one.device not in connections and len(self._dialled) < _MAX_DIALS_PER_ROUND:
-                self._dialled[one] = self._env.monotonic() + _REDIAL_SECONDS
-                self.colleagues.dial(self.item, one)
+        for contact in others[:_MAX_DIALLED_WRITERS]:
+            is_due = self._redial_times.get(contact, 0) <= self._env.monotonic()
+            if (
+                is_due
+                and contact.device not in connections
+                and len(self._redial_times) < _MAX_DIALS_PER_ROUND
+            ):
+                self._redial_times[contact] = self._env.monotonic() + _REDIAL_SECONDS
+                self.colleagues.dial(self.item, contact)
 
-    async def _renew(self) -> None:
+    async def _start_draft_if_needed(self) -> None:
         """Start a new shared draft from the page's text, if none exists or the current one is obsolete."""
         tree, store = self.session.tree, self._env.store
-        if not self._needs_start():
+        if not self._needs_new_draft():
             return
         start = await store.read(
-            lambda db: read_start(db, store.files, self.page, tree.start if tree else None)
+            lambda db: read_draft_start(db, store.files, self.page, tree.start if tree else None)
         )
-        if self.session.tree is tree and self._needs_start():
+        if self.session.tree is tree and self._needs_new_draft():
             if start is not None:
                 self.session.adopt_start(start)
             elif tree is None:
                 self.end("reader")
 
-    def _needs_start(self) -> bool:
+    def _needs_new_draft(self) -> bool:
         if (tree := self.session.tree) is None:
-            return self._env.monotonic() >= self._patience or not self._others()
+            return self._env.monotonic() >= self._draft_deadline or not self._other_announcements()
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MAX_TREE_BYTES // 4
         return (
             is_outdated
             and self.session.is_idle_host
-            and clock_covers(self.page.published, tree.merged_clock())
+            and clock_covers(self.page.published_clock, tree.merged_clock())
         )
 
-    def _admits(self, connection: Connection) -> bool:
+    def _is_peer_writer(self, connection: Connection) -> bool:
         return is_writer(self.people.view, self.circle, connection.peer.author)
 
     def receive(self, connection: Connection, message: m.Message) -> int:
         """Handle a peer's message. Return its cost: the number of tree nodes and clock entries visited."""
         tree = self.session.tree
-        before = tree.visited_nodes if tree else 0
-        self._receive(connection, message)
-        return tree.visited_nodes - before + tree.clock_entry_count if tree else 0
+        walked_before = tree.visited_nodes if tree else 0
+        self._handle_message(connection, message)
+        return tree.visited_nodes - walked_before + tree.clock_entry_count if tree else 0
 
-    def _receive(self, connection: Connection, message: m.Message) -> None:
+    def _handle_message(self, connection: Connection, message: m.Message) -> None:
         device, peers = connection.peer.device, self.session.peers
         if isinstance(message, m.Discarded):
-            self._hear_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
+            self._on_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
             return
-        if not self._admits(connection) or (device not in peers and len(peers) >= _MAX_PEERS):
+        if not self._is_peer_writer(connection) or (device not in peers and len(peers) >= _MAX_PEERS):
             return
         if isinstance(message, m.Begin) and (
             self.page.has_erased(message.start.versions)
@@ -198,29 +232,33 @@ class Room:
         self.session.receive(device, message)
         if device not in peers and was_peer:
             self._greeted.discard(connection)
-        if isinstance(message, m.Steps) and self.current is not None:
-            self.current.was_open = True
+        if isinstance(message, m.Steps) and self.current_draft is not None:
+            self.current_draft.was_open = True
         self.advance()
 
-    def _hear_discarded(self, sender: m.Contact, clock: Clock) -> None:
-        has_room = sender in self._discarded or len(self._discarded) < _MAX_PEERS
+    def _on_discarded(self, sender: m.Contact, clock: Clock) -> None:
+        has_room = sender in self._discarded_clocks or len(self._discarded_clocks) < _MAX_PEERS
         # A writer who has become a reader can still discard.
         if has_room and is_member(self.people.view, self.circle, sender.author):
-            self._discarded[sender] = clock
+            self._discarded_clocks[sender] = clock
             self.advance()
 
     def is_discarded(self, tree: StepTree, tab: bytes) -> bool:
         """Tell whether a tab's own writer has discarded all its batches in a tree's line."""
-        clocks = (clock for by, clock in self._discarded.items() if by.author == tree.author_of_tab(tab))
+        clocks = (
+            clock
+            for sender, clock in self._discarded_clocks.items()
+            if sender.author == tree.author_of_tab(tab)
+        )
         return any(tree.clock[tab] <= clock.get(tab, 0) for clock in clocks)
 
     def advance(self) -> None:
         """Advance the editing session: drop lost peers, send pending messages, and wake the browser tabs."""
-        if self.ended is not None:
+        if self.end_reason is not None:
             return
         session = self.session
         for device, connection in list(self._connections.items()):
-            if connection.closed or device not in session.peers or not self._admits(connection):
+            if connection.closed or device not in session.peers or not self._is_peer_writer(connection):
                 if device in session.peers and not connection.closed:
                     self.colleagues.send(connection, m.Attend(self.item))
                 session.remove_peer(device)
@@ -230,7 +268,7 @@ class Room:
             self.colleagues.send(self._connections[device], message)
         if session.suspect is not None:
             self._connections[session.suspect].check_alive()
-        self._follow_draft()
+        self._update_current_draft()
         if self._timer is not None:
             self._timer.cancel()
         if (due := session.deadline) is not None:
@@ -238,33 +276,39 @@ class Room:
         for wakeup in self.tabs.values():
             wakeup.set()
 
-    def _follow_draft(self) -> None:
+    def _update_current_draft(self) -> None:
         if (tree := self.session.tree) is None:
             return
-        if self.current is None or self.current.tree is not tree:
-            if self.current is not None:
-                self.current.standing = Standing.EARLIER
-            self.current = StoredDraft(self.item, tree, self._env.now())
+        if self.current_draft is None or self.current_draft.tree is not tree:
+            if self.current_draft is not None:
+                self.current_draft.standing = Standing.EARLIER
+            self.current_draft = StoredDraft(self.item, tree, self._env.now())
             self.is_behind = False
             self._changed.set()
-            self.drafts.append(self.current)
-            self.keys.add(tree.key)
-        if any(one.peer.author != self.colleagues.me.author for one in self._connections.values()):
-            self.current.standing = Standing.SHARED
+            self.drafts.append(self.current_draft)
+            self.draft_keys.add(tree.key)
+        if any(
+            connection.peer.author != self.colleagues.me.author for connection in self._connections.values()
+        ):
+            self.current_draft.standing = Standing.SHARED
 
-    def known(self) -> Clock:
+    def known_clock(self) -> Clock:
         """Return a vector clock of all published edits plus the edits applied to the current draft."""
-        return merge_clocks((self.page.published, self.session.tree.clock if self.session.tree else {}))
+        return merge_clocks((self.page.published_clock, self.session.tree.clock if self.session.tree else {}))
 
-    def earlier(self) -> list[StoredDraft]:
+    def earlier_drafts(self) -> list[StoredDraft]:
         """List the page's older drafts with edits that are neither published nor in the current draft."""
-        others = [one for one in self.drafts if one is not self.current]
-        known = self.known() if others else {}
-        found = [
-            one for one in others if not clock_covers(known, one.tree.clock) and not self._is_erased(one)
+        others = [draft for draft in self.drafts if draft is not self.current_draft]
+        known = self.known_clock() if others else {}
+        unmerged = [
+            draft
+            for draft in others
+            if not clock_covers(known, draft.tree.clock) and not self._is_erased(draft)
         ]
         # A hostile writer could fill the disk with starts. Drafts in which the user typed all stay.
-        return [one for one in found if one.has_own or one in found[-_MAX_EARLIER_DRAFTS:]]
+        return [
+            draft for draft in unmerged if draft.has_own_edits or draft in unmerged[-_MAX_EARLIER_DRAFTS:]
+        ]
 
     def _is_erased(self, draft: StoredDraft) -> bool:
         return self.page.has_erased(draft.tree.start.versions, draft.number)
@@ -278,44 +322,46 @@ class Room:
         await asyncio.shield(self._save(touch=touch))
 
     async def _save(self, *, touch: bool) -> None:
-        async with self._saving:
-            kept = [*self.earlier(), *filter(None, [self.current])]
-            done = [one for one in self.drafts if one not in kept and not self._is_erased(one)]
-            for one in (one for one in kept if not self._is_erased(one)):
-                await one.save(self._env, touch=touch and one is self.current)
-            await self._delete(done)
+        async with self._save_lock:
+            needed = [*self.earlier_drafts(), *filter(None, [self.current_draft])]
+            obsolete = [draft for draft in self.drafts if draft not in needed and not self._is_erased(draft)]
+            for draft in (draft for draft in needed if not self._is_erased(draft)):
+                await draft.save(self._env, touch=touch and draft is self.current_draft)
+            await self._delete_drafts(obsolete)
 
-    async def forget(self, draft: StoredDraft) -> None:
+    async def discard_draft(self, draft: StoredDraft) -> None:
         tree, me = draft.tree, self.colleagues.me.author
-        kept = {} if draft is self.current else self.known()
-        own = {
+        remaining_clock = {} if draft is self.current_draft else self.known_clock()
+        own_clock = {
             tab: seq
             for tab, seq in tree.merged_clock().items()
-            if tree.author_of_tab(tab) == me and seq > kept.get(tab, 0)
+            if tree.author_of_tab(tab) == me and seq > remaining_clock.get(tab, 0)
         }
-        if draft is self.current:
+        if draft is self.current_draft:
             self.end("discarded")
-            self.current = None
-        async with self._saving:
-            await self.colleagues.discard(self.item, own)
-            await self._delete([draft])
-            await self._env.store.write(lambda db: forget_texts_of(db, self.item, draft.tree.merged_clock()))
+            self.current_draft = None
+        async with self._save_lock:
+            await self.colleagues.record_discarded(self.item, own_clock)
+            await self._delete_drafts([draft])
+            await self._env.store.write(
+                lambda db: delete_discarded_texts(db, self.item, draft.tree.merged_clock())
+            )
         self.advance()
 
-    async def _delete(self, drafts: Sequence[StoredDraft]) -> None:
-        self.drafts = [one for one in self.drafts if one not in drafts]
-        if numbers := [one.number for one in drafts if one.number]:
+    async def _delete_drafts(self, drafts: Sequence[StoredDraft]) -> None:
+        self.drafts = [draft for draft in self.drafts if draft not in drafts]
+        if numbers := [draft.number for draft in drafts if draft.number]:
             await self._env.store.write(lambda db: delete_drafts(db, numbers))
 
     def end(self, reason: str) -> None:
         """Leave the live editing session, and tell the browser tabs the `reason`. The drafts stay on disk."""
-        if self.ended is not None:
+        if self.end_reason is not None:
             return
-        self.ended = reason
+        self.end_reason = reason
         if self._timer is not None:
             self._timer.cancel()
         for connection in self._connections.values():
             self.colleagues.send(connection, m.Attend(self.item))
-        self.colleagues.announce(self.item, self.circle, left=True)
+        self.colleagues.announce(self.item, self.circle, has_left=True)
         for wakeup in (self._changed, *self.tabs.values()):
             wakeup.set()

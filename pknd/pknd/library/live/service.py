@@ -22,9 +22,9 @@ from pknd.base.wakeup import Wakeup
 from pknd.library.editing.plan import SharedEdit
 from pknd.library.items import Items
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.page import Page, read_page, read_start
-from pknd.library.live.point import Point, needed_trees
-from pknd.library.live.publishing import plan_join, plan_version
+from pknd.library.live.page import Page, read_draft_start, read_page
+from pknd.library.live.point import DraftPoint, trees_to_keep
+from pknd.library.live.publishing import plan_merge, plan_version
 from pknd.library.live.room import Room
 from pknd.library.live.stored import load_drafts
 from pknd.library.live.tab import Tab, from_hex
@@ -37,9 +37,9 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import delete_drafts, draft_rows, note_published
 from pknd.storage.store.private_drafts import Base
 
-_WATCH_MS = 24 * 3_600_000
+_MERGE_WINDOW_MS = 24 * 3_600_000
 """Time after publishing during which a version is merged with concurrent versions from the same draft."""
-_GATHER_SECONDS = 0.5
+_DEBOUNCE_SECONDS = 0.5
 
 
 @value_class
@@ -49,7 +49,7 @@ class Writer:
     own: bool
 
 
-class Live:
+class LiveEditing:
     def __init__(
         self,
         env: Environment,
@@ -62,48 +62,50 @@ class Live:
         self.colleagues = colleagues
         self._rooms: dict[Cid, Room] = {}
         self._tabs: dict[str, Tab] = {}
-        self.door = asyncio.Lock()
+        self.rooms_lock = asyncio.Lock()
         """Held while a room opens or closes, and while drafts without a room are deleted."""
-        self._published: dict[Cid, tuple[Cid, int]] = {}
+        self._last_published: dict[Cid, tuple[Cid, int]] = {}
         """For each item, the last version that this machine published from a shared draft, and its time."""
         self._has_work = Wakeup()
         self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
 
-    async def is_shared(self, ref: str) -> bool:
+    async def can_edit_live(self, ref: str) -> bool:
         """Tell whether the user can edit an item in a shared draft."""
-        return await self._env.store.read(lambda db: self._shared_page(db, ref)) is not None
+        return await self._env.store.read(lambda db: self._read_editable_page(db, ref)) is not None
 
-    def _shared_page(self, db: sqlite3.Connection, ref: str) -> Page | None:
+    def _read_editable_page(self, db: sqlite3.Connection, ref: str) -> Page | None:
         page = read_page(db, self._env.store.files, find_item(db, ref).record.item_id, self._env.keys.author)
-        is_open = page.obstacle(self._people.view) is None
-        return page if is_open and read_start(db, self._env.store.files, page, None) else None
+        is_editable = page.refusal_reason(self._people.view) is None
+        return page if is_editable and read_draft_start(db, self._env.store.files, page, None) else None
 
-    def writing(self, item: str) -> tuple[Writer, ...]:
+    def current_writers(self, item: str) -> tuple[Writer, ...]:
         """List the people who have an item open in the editor. Subscribe to `Topic.WRITING` for updates."""
         view = self._people.view
-        authors = dict.fromkeys(one.writer.author for one in self.colleagues.writing(parse_cid(item)))
-        return tuple(Writer(did_key(one), view.name(one)[0], one == view.me) for one in authors)
+        authors = dict.fromkeys(
+            announcement.writer.author for announcement in self.colleagues.announcements(parse_cid(item))
+        )
+        return tuple(Writer(did_key(author), view.name(author)[0], author == view.me) for author in authors)
 
     def is_open(self, item: Cid) -> bool:
         return item in self._rooms
 
-    def shows(self, clock: Clock) -> bool:
+    def has_open_edits(self, clock: Clock) -> bool:
         """Tell whether an open editor has batches of any of these tabs."""
-        trees = (room.session.tree for room in list(self._rooms.values()) if room.ended is None)
+        trees = (room.session.tree for room in list(self._rooms.values()) if room.end_reason is None)
         return any(tab in tree.authors for tree in trees if tree is not None for tab in clock)
 
-    def tab(self, name: str) -> Tab | None:
+    def find_tab(self, name: str) -> Tab | None:
         return self._tabs.get(name)
 
     @asynccontextmanager
-    async def attend(self, ref: str, name: str, *, resumes: bool = False) -> AsyncIterator[Tab]:
+    async def open_tab(self, ref: str, name: str, *, is_reconnecting: bool = False) -> AsyncIterator[Tab]:
         """Connect a browser tab to an item's shared draft, for the duration of an `async with` block.
 
-        `name` is the tab's id in hex. Set `resumes` if the tab is reconnecting.
+        `name` is the tab's id in hex. Set `is_reconnecting` if the tab is reconnecting.
         """
         tab_id = from_hex(name, TAB_BYTES)
-        async with self.door:
-            room = await self._room(ref, resumes=resumes)
+        async with self.rooms_lock:
+            room = await self._open_room(ref, is_reconnecting=is_reconnecting)
             tab = self._tabs[name] = Tab(room, tab_id)
             if (replaced := room.tabs.get(tab.id)) is not None:
                 replaced.set()
@@ -117,28 +119,32 @@ class Live:
                 del room.tabs[tab.id]
                 room.session.move_cursor(tab.id, "")
                 room.advance()
-            await asyncio.shield(self.colleagues.tasks.begin(self._leave(room)))
+            await asyncio.shield(self.colleagues.tasks.begin(self._close_if_empty(room)))
 
-    async def _room(self, ref: str, *, resumes: bool) -> Room:
+    async def _open_room(self, ref: str, *, is_reconnecting: bool) -> Room:
         store = self._env.store
-        if (page := await store.read(lambda db: self._shared_page(db, ref))) is None:
+        if (page := await store.read(lambda db: self._read_editable_page(db, ref))) is None:
             raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
         item = page.state.item
-        if (room := self._rooms.get(item)) is None or room.ended is not None:
+        if (room := self._rooms.get(item)) is None or room.end_reason is not None:
             if room is not None:
                 await room.save()
-            if not resumes:
+            if not is_reconnecting:
                 # Steps also have what their writer deleted again, and what a colleague has discarded since.
-                await store.write(partial(_delete_unneeded, page=page))
+                await store.write(partial(_delete_unneeded_drafts, page=page))
             drafts = await store.read(lambda db: load_drafts(db, item))
-            drafts = [one for one in drafts if not page.has_erased(one.tree.start.versions, one.number)]
-            room = Room(self._env, self._people, self.colleagues, page, drafts, resumes=resumes)
+            drafts = [
+                draft for draft in drafts if not page.has_erased(draft.tree.start.versions, draft.number)
+            ]
+            room = Room(
+                self._env, self._people, self.colleagues, page, drafts, is_reconnecting=is_reconnecting
+            )
             self._rooms[item] = room
             self.colleagues.tasks.begin(kept_up("live", room.run))
         return room
 
-    async def _leave(self, room: Room) -> None:
-        async with self.door:
+    async def _close_if_empty(self, room: Room) -> None:
+        async with self.rooms_lock:
             if room.tabs or self._rooms.get(room.item) is not room:
                 return
             room.end("closed")
@@ -152,23 +158,29 @@ class Live:
         If others published versions meanwhile, each reader's machine merges them with this one.
         """
         store, me = self._env.store, self._env.keys.author
-        wanted, at = from_hex(key, NAME_BYTES), from_hex(head, NAME_BYTES)
+        draft_key, head_id = from_hex(key, NAME_BYTES), from_hex(head, NAME_BYTES)
 
         def plan(db: sqlite3.Connection) -> tuple[Cid, tuple[EditRequest, SharedEdit] | Record]:
             item = find_item(db, ref).record.item_id
             page = read_page(db, store.files, item, me)
             for draft in reversed(load_drafts(db, item)):
                 tree = draft.tree
-                if tree.key == wanted and tree.has_node(at) and not page.has_erased(tree.start.versions):
-                    return item, plan_version(db, store.files, page, draft, at, request, me)
+                if (
+                    tree.key == draft_key
+                    and tree.has_node(head_id)
+                    and not page.has_erased(tree.start.versions)
+                ):
+                    return item, plan_version(db, store.files, page, draft, head_id, request, me)
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit it again")
 
         item, planned = await store.read(plan)
         if isinstance(planned, Record):
-            return await self._items.told(planned, (), unchanged=True)
-        return await self._write(ref, item, *planned)
+            return await self._items.build_publish_reply(planned, (), unchanged=True)
+        return await self._publish_edit(ref, item, *planned)
 
-    async def publish_apart(self, ref: str, base: Base, point: Point, request: EditRequest) -> Published:
+    async def publish_detached(
+        self, ref: str, base: Base, point: DraftPoint, request: EditRequest
+    ) -> Published:
         """Publish a text that has left a shared draft at `point`.
 
         The version names that point, so the colleagues' drafts and versions do not repeat its words.
@@ -177,60 +189,64 @@ class Live:
         page = await store.read(lambda db: read_page(db, store.files, base.item, me))
         # No other version of the draft has this tab, so none replaces this one.
         clock = {**point.clock, self._env.random_bytes(TAB_BYTES): 1}
-        writers = tuple(point.writers(me, page.published))[:MAX_CO_WRITERS]
+        writers = tuple(point.other_writers(me, page.published_clock))[:MAX_CO_WRITERS]
         shared = SharedEdit(base.versions, writers, write_draft_field(point.key, clock), is_by_others=True)
-        return await self._write(ref, base.item, request, shared)
+        return await self._publish_edit(ref, base.item, request, shared)
 
-    async def _write(self, ref: str, item: Cid, request: EditRequest, shared: SharedEdit) -> Published:
-        published = await self._items.edit(ref, request, shared=shared)
+    async def _publish_edit(self, ref: str, item: Cid, request: EditRequest, shared: SharedEdit) -> Published:
+        published = await self._items.edit(ref, request, shared_edit=shared)
         # The version may be erased before the next sweep sees it.
-        await self._env.store.write(lambda db: note_published(db, item, read_draft_clock(shared.draft)))
-        self._published[item] = parse_cid(published.id), self._env.now()
+        await self._env.store.write(lambda db: note_published(db, item, read_draft_clock(shared.draft_field)))
+        self._last_published[item] = parse_cid(published.id), self._env.now()
         self._has_work.set()
-        await self._join(item, is_new=True)
+        await self._merge_concurrent(item, is_new=True)
         return published
 
-    async def _join(self, item: Cid, *, is_new: bool = False) -> None:
-        store, me, (own, _) = self._env.store, self._env.keys.author, self._published[item]
+    async def _merge_concurrent(self, item: Cid, *, is_new: bool = False) -> None:
+        store, me, (own_version, _) = self._env.store, self._env.keys.author, self._last_published[item]
         draft = await store.read(
-            lambda db: plan_join(
-                db, store.files, read_page(db, store.files, item, me), own, me, is_new=is_new
+            lambda db: plan_merge(
+                db, store.files, read_page(db, store.files, item, me), own_version, me, is_new=is_new
             )
         )
         # Without the join, readers see both wordings and can choose.
         with suppress(DomainError):
             if draft is not None:
-                [made] = await self._publisher.publish([draft])
-                self._published[item] = made.record.id, self._env.now()
+                [signed_draft] = await self._publisher.publish([draft])
+                self._last_published[item] = signed_draft.record.id, self._env.now()
 
     async def run(self) -> None:
         """Background loop: merge concurrent versions of a shared draft."""
         while True:
             now = self._env.now()
-            self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
-            for item in list(self._published):
-                await self._join(item)
-            await (self._changed if self._published else self._has_work).wait(gather=_GATHER_SECONDS)
+            self._last_published = {
+                item: publication
+                for item, publication in self._last_published.items()
+                if publication[1] + _MERGE_WINDOW_MS > now
+            }
+            for item in list(self._last_published):
+                await self._merge_concurrent(item)
+            await (self._changed if self._last_published else self._has_work).wait(gather=_DEBOUNCE_SECONDS)
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
         room, visits = self._rooms.get(message.item), 0
         if isinstance(message, m.Writing):
-            self.colleagues.hear(connection, message)
+            self.colleagues.on_announcement(connection, message)
             if not message.left and message.writer.device == connection.peer.device:
-                await self.colleagues.tell_discarded(message.item, [message.writer.device])
-        elif room is not None and room.ended is None:
+                await self.colleagues.send_discarded(message.item, [message.writer.device])
+        elif room is not None and room.end_reason is None:
             visits = room.receive(connection, message)
         elif isinstance(message, m.Attend) and message.path:
             self.colleagues.send(connection, m.Attend(message.item))
-        await self.colleagues.pace(connection, message, visits)
+        await self.colleagues.throttle(connection, message, visits)
 
-    def met(self, connection: Connection) -> None:
-        self.colleagues.met(connection)
+    def on_connected(self, connection: Connection) -> None:
+        self.colleagues.on_connected(connection)
 
-    def ended(self, connection: Connection) -> None:
-        self.colleagues.ended(connection)
+    def on_disconnected(self, connection: Connection) -> None:
+        self.colleagues.on_disconnected(connection)
         for room in self._rooms.values():
-            if room.ended is None:
+            if room.end_reason is None:
                 self.colleagues.announce(room.item, room.circle)
                 room.advance()
 
@@ -240,7 +256,7 @@ class Live:
         await self.colleagues.tasks.stop(grace=1)
 
 
-def _delete_unneeded(db: sqlite3.Connection, page: Page) -> None:
-    needed, rows = needed_trees(db, page), draft_rows(db, page.state.item)
+def _delete_unneeded_drafts(db: sqlite3.Connection, page: Page) -> None:
+    needed, rows = trees_to_keep(db, page), draft_rows(db, page.state.item)
     # The sweep erases the others, which also clears the disk of them.
     delete_drafts(db, [row.number for row in rows if row not in needed and not page.has_erased(row.versions)])

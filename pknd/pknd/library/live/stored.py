@@ -23,48 +23,48 @@ class StoredDraft:
     standing: Standing = Standing.ALONE
     was_open: bool = False
     """Whether the draft was in use in a tab. If so, it is merged into another draft without asking."""
-    has_own: bool = False
+    has_own_edits: bool = False
     """Whether the user has typed in the draft. Assumed for every draft loaded from disk."""
     number: int = 0
-    saved: tuple[int, Standing | None] = (0, None)
+    saved_state: tuple[int, Standing | None] = (0, None)
     """The number of tree nodes and the `standing`, as last written to disk."""
     published: Clock = field(default_factory=dict)
 
     async def save(self, env: Environment, *, touch: bool = False) -> None:
         """Write the draft's unsaved changes to disk. Calls must not overlap."""
-        tree, count = self.tree, self.saved[0]
-        if (state := (len(tree.order), self.standing)) == self.saved and not touch:
+        tree, saved_count = self.tree, self.saved_state[0]
+        if (state := (len(tree.order), self.standing)) == self.saved_state and not touch:
             return
-        if state[0] > count or touch:
+        if state[0] > saved_count or touch:
             self.time = env.now()
         messages: list[m.Message] = [] if self.number else [m.Begin(self.item, tree.start)]
-        messages += [m.Steps(self.item, *run) for run in tree.group_into_runs(tree.order[count:])]
+        messages += [m.Steps(self.item, *run) for run in tree.group_into_runs(tree.order[saved_count:])]
         clock = tree.merged_clock()
-        own = {tab: seq for tab, seq in clock.items() if tree.author_of_tab(tab) == env.keys.author}
-        row = DraftRow(self.number, self.item, tree.start.versions, state[1], self.time, clock, {}, own)
+        own_clock = {tab: seq for tab, seq in clock.items() if tree.author_of_tab(tab) == env.keys.author}
+        row = DraftRow(self.number, self.item, tree.start.versions, state[1], self.time, clock, {}, own_clock)
         self.number = await env.store.write(
-            lambda db: save_draft(db, row, [encode_message(m.Envelope(one)) for one in messages])
+            lambda db: save_draft(db, row, [encode_message(m.Envelope(message)) for message in messages])
         )
-        self.saved = state
+        self.saved_state = state
 
 
 def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
     """Read the drafts of an item, oldest first."""
-    found = []
+    drafts = []
     for row in draft_rows(db, item):
         if (tree := read_tree(db, row.number)) is None:
             continue
-        saved = len(tree.order), row.standing
-        found.append(
+        saved_state = len(tree.order), row.standing
+        drafts.append(
             StoredDraft(
                 item,
                 tree,
                 row.time,
                 row.standing,
-                has_own=True,
+                has_own_edits=True,
                 number=row.number,
-                saved=saved,
+                saved_state=saved_state,
                 published=row.published,
             )
         )
-    return found
+    return drafts

@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.formats.capture.syntax.transcripts import read_transcript
 
 
-class Wording(NamedTuple):
+class AnalysisInput(NamedTuple):
     """The parts of an item that text analysis reads."""
 
     title: str
@@ -32,39 +32,49 @@ class Wording(NamedTuple):
     default_lang: str  # used if no language is detected
 
 
-class Analysed(NamedTuple):
+class TextAnalysis(NamedTuple):
     """Result of analysing an item's text: cleaned title, language, preview, and word stems for search."""
 
     title: str
     lang: str | None
     excerpt: str = ""
-    sketch: IndexedText | None = None  # all stems, for the local index
-    packed: bytes | None = None  # the stems in compact form, for the record that peers get
+    indexed_text: IndexedText | None = None  # all stems, for the local index
+    packed_sketch: bytes | None = None  # the stems in compact form, for the record that peers get
 
 
-def analyse_items(items: Sequence[Wording]) -> list[Analysed]:
+def analyse_items(items: Sequence[AnalysisInput]) -> list[TextAnalysis]:
     """Find each item's language, preview and word stems. CPU-heavy, so call it in a thread."""
-    read = [_read(one) for one in items]
-    sketches = iter(make_sketches([stems for _, stems in read if stems is not None]))
-    return [one if stems is None else one._replace(packed=next(sketches)) for one, stems in read]
+    results = [_analyse_item(item) for item in items]
+    sketches = iter(make_sketches([stems for _, stems in results if stems is not None]))
+    return [
+        analysis if stems is None else analysis._replace(packed_sketch=next(sketches))
+        for analysis, stems in results
+    ]
 
 
-def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
+def _analyse_item(item: AnalysisInput) -> tuple[TextAnalysis, list[int] | None]:
     """Analyse one item's text. Return the result and the text's word stems."""
     # The title as it will be signed: others make the sketch again from the record and the text.
     title = clipped(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
     if (text := item.text) is None:
-        return Analysed(title, item.lang), None
-    whole = item_text(title, text, item.url)
-    lang = item.lang or guess_language(whole, item.default_lang)
-    shown = read_transcript(text, item.media_type) or (text if item.excerpt is None else item.excerpt)
-    beginning = markdown_excerpt if item.media_type == MARKDOWN else excerpt_of
-    excerpt = clipped(beginning(shown, item.title), limits.EXCERPT_BYTES)
-    index = read_stems(whole, lang)
-    stems, seen = index.analysed, seen_text(text, item.media_type)
-    if seen is not text:
-        index = read_stems(item_text(title, seen, item.url), lang)
-    indexed = index_text(
-        seen, index, lang, title=title, excerpt=excerpt, strip_markup=markup_reader(item.media_type)
+        return TextAnalysis(title, item.lang), None
+    full_text = item_text(title, text, item.url)
+    lang = item.lang or guess_language(full_text, item.default_lang)
+    excerpt_source = read_transcript(text, item.media_type) or (
+        text if item.excerpt is None else item.excerpt
     )
-    return Analysed(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk
+    make_excerpt = markdown_excerpt if item.media_type == MARKDOWN else excerpt_of
+    excerpt = clipped(make_excerpt(excerpt_source, item.title), limits.EXCERPT_BYTES)
+    text_stems = read_stems(full_text, lang)
+    stems, visible_text = text_stems.analysed, seen_text(text, item.media_type)
+    if visible_text is not text:
+        text_stems = read_stems(item_text(title, visible_text, item.url), lang)
+    indexed = index_text(
+        visible_text,
+        text_stems,
+        lang,
+        title=title,
+        excerpt=excerpt,
+        strip_markup=markup_reader(item.media_type),
+    )
+    return TextAnalysis(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

@@ -27,70 +27,77 @@ from pknd.storage.store.sources.imports import imported_together
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.standalone import is_standalone
 
-MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
+MARKUP_SUFFIXES = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
 """Suffixes of files that count as notes, never as attachments."""
 _MAX_LINKING_NOTES = 10_000
 
 
 @value_class
-class Attachment:
+class AttachmentPlan:
     """Plan for an attached file whose note is being deleted: delete it, keep it, or narrow its audience."""
 
-    held: StoredRecord
+    stored: StoredRecord
     item: Item
-    now: str | None  # the future audience; None if the file is deleted too
+    new_audience: str | None  # the future audience; None if the file is deleted too
     notes: tuple[StoredRecord, ...] = ()  # the notes that still embed the file
     is_standalone: bool = False  # the file may be an item in its own right, so it is left alone
-    pages: frozenset[Cid] = frozenset()  # the deleted items that show it
+    deleted_pages: frozenset[Cid] = frozenset()  # the deleted items that show it
     preconditions: tuple[Precondition, ...] = ()
 
     @property
     def audience(self) -> str:
-        return self.held.record.audience or PUBLIC
+        return self.stored.record.audience or PUBLIC
 
 
-def attachments_of(
+def plan_attachments(
     db: sqlite3.Connection,
     retracted: Collection[Cid],
     people: PeopleView,
     ending: Collection[Cid] = (),
-    needed: Mapping[bytes, str] = MappingProxyType({}),
-) -> list[Attachment]:
+    copy_audiences: Mapping[bytes, str] = MappingProxyType({}),
+) -> list[AttachmentPlan]:
     """Decide what happens to the attachments of retracted items, including attachments of attachments.
 
-    In an audience change, the items `ending` end in other ways. `needed` maps the files that the unstored
-    copy shows to its audience.
+    In an audience change, the items `ending` end in other ways. `copy_audiences` maps the files that the
+    unstored copy shows to its audience.
     """
-    gone, waiting = {*retracted, *ending}, list(retracted)
-    found: dict[Cid, Attachment] = {}
-    while waiting:
-        own = [one.record for one in versions(db, waiting.pop()) if one.record.author == people.me]
-        for held, item in _shown_by(db, own, gone):
-            cid, audience = held.record.item_id, held.record.audience or PUBLIC
-            # All named items are in `gone` from the start, so only a retracted attachment changes an answer.
-            if cid in found and not found[cid].is_standalone and own[0].item_id not in found:
+    deleted, queue = {*retracted, *ending}, list(retracted)
+    plans: dict[Cid, AttachmentPlan] = {}
+    while queue:
+        own_versions = [
+            version.record for version in versions(db, queue.pop()) if version.record.author == people.me
+        ]
+        for stored, item in _attached_files(db, own_versions, deleted):
+            cid, audience = stored.record.item_id, stored.record.audience or PUBLIC
+            # All named items are in `deleted` from the start, so only a retracted attachment changes an
+            # answer.
+            if cid in plans and not plans[cid].is_standalone and own_versions[0].item_id not in plans:
                 continue
-            if not _came_with(db, cid, item, own[0].item_id):
-                found[cid] = Attachment(held, item, audience, is_standalone=True)
+            if not _was_attached_to(db, cid, item, own_versions[0].item_id):
+                plans[cid] = AttachmentPlan(stored, item, audience, is_standalone=True)
                 continue
-            linking = (*backlinks(db, cid, most=_MAX_LINKING_NOTES), *_trashed_notes(db, cid))
+            linking_notes = (*backlinks(db, cid, most=_MAX_LINKING_NOTES), *_trashed_notes(db, cid))
             notes = tuple(
-                one
-                for one in linking
-                if one.record.item_id not in gone and _counts(one.record, audience, people)
+                note
+                for note in linking_notes
+                if note.record.item_id not in deleted and _keeps_file(note.record, audience, people)
             )
-            showing = {one.record.audience or PUBLIC for one in notes} | (
-                {needed[cid]} if cid in needed else set()
+            note_audiences = {note.record.audience or PUBLIC for note in notes} | (
+                {copy_audiences[cid]} if cid in copy_audiences else set()
             )
-            now = _narrowed(audience, showing, people) if showing else None
-            pages = frozenset({own[0].item_id, *(one.record.item_id for one in linking)} & gone)
-            pages = pages.union(*(found[one].pages for one in pages if one in found))
+            new_audience = _narrow_audience(audience, note_audiences, people) if note_audiences else None
+            pages = frozenset(
+                {own_versions[0].item_id, *(note.record.item_id for note in linking_notes)} & deleted
+            )
+            pages = pages.union(*(plans[page].deleted_pages for page in pages if page in plans))
             preconditions = (same_heads(state_of(db, cid)), no_new_links(db, cid))
-            found[cid] = Attachment(held, item, now, notes, pages=pages, preconditions=preconditions)
-            if now is None:
-                gone.add(cid)
-                waiting.append(cid)
-    return list(found.values())
+            plans[cid] = AttachmentPlan(
+                stored, item, new_audience, notes, deleted_pages=pages, preconditions=preconditions
+            )
+            if new_audience is None:
+                deleted.add(cid)
+                queue.append(cid)
+    return list(plans.values())
 
 
 def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) -> list[ItemState]:
@@ -98,16 +105,18 @@ def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) ->
 
     A link from any other version keeps an attachment, even from an old or trashed one.
     """
-    ids = {one.id for one in dropped}
-    shown = {cid: one for one in dropped for cid in linked_ids(db, one) if cid != one.item_id}
-    linking = f"SELECT id FROM record NOT INDEXED WHERE {LINKING} AND shown AND item <> ?1"  # noqa: S608
+    ids = {version.id for version in dropped}
+    linked_from = {
+        cid: version for version in dropped for cid in linked_ids(db, version) if cid != version.item_id
+    }
+    linking_query = f"SELECT id FROM record NOT INDEXED WHERE {LINKING} AND shown AND item <> ?1"  # noqa: S608
     return [
         state
-        for cid, note in shown.items()
+        for cid, note in linked_from.items()
         if (state := state_of(db, cid)).audience == note.audience
         and (place := place_of(db, cid)) is not None
         and place.is_attached
-        and ids.issuperset(one for (one,) in db.execute(linking, (cid,)))
+        and ids.issuperset(record_id for (record_id,) in db.execute(linking_query, (cid,)))
     ]
 
 
@@ -116,7 +125,7 @@ def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
     return state.is_attached and not is_standalone(db, state.item)
 
 
-def as_annex(body: Item) -> Item:
+def with_annex_link(body: Item) -> Item:
     # The link lets the page find it, also in earlier releases.
     return replace(body, links=tuple(dict.fromkeys((body.annex, *body.links)))) if body.annex else body
 
@@ -130,41 +139,48 @@ def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[StoredRecord]:
     return [held_of_row(row) for row in rows]
 
 
-def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:
+def _narrow_audience(audience: str, note_audiences: Collection[str], people: PeopleView) -> str:
     """Restrict an attached file's audience to the people who can read the notes that embed the file."""
-    now = at_most(audience, showing)
-    serves_all = not any(widens(now, one, people) for one in showing)
-    # `showing` has those notes' audiences. Change nothing if no smaller audience covers them all.
-    return now if serves_all and not widens(audience, now, people) else audience
+    narrower = at_most(audience, note_audiences)
+    serves_all = not any(widens(narrower, note_audience, people) for note_audience in note_audiences)
+    # `note_audiences` has those notes' audiences. Change nothing if no smaller audience covers them all.
+    return narrower if serves_all and not widens(audience, narrower, people) else audience
 
 
-def _shown_by(
-    db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
+def _attached_files(
+    db: sqlite3.Connection, note_versions: list[Record], excluded: Collection[Cid]
 ) -> Iterator[tuple[StoredRecord, Item]]:
-    """Yield the files attached to a note, given its versions in `note`. Skip files whose id is in `but`."""
+    """Yield the files attached to a note, given its versions in `note_versions`.
+
+    Skip files whose id is in `excluded`.
+    """
     targets: dict[Cid, str] = {}
-    for record in note:
+    for record in note_versions:
         if isinstance(body := record.body, Item) and body.payload is not None:
             origin = () if body.derived_from is None else body.links[:1]
             targets |= {cid: body.payload.type for cid in linked_ids(db, record) if cid not in origin}
     for cid, note_type in targets.items():
-        held = None if cid in but else next((one for one in distinct_versions(db, cid) if one.head), None)
+        head = (
+            None
+            if cid in excluded
+            else next((version for version in distinct_versions(db, cid) if version.head), None)
+        )
         if (
-            held is None
-            or held.record.author != note[0].author
-            or not isinstance(item := held.record.body, Item)
+            head is None
+            or head.record.author != note_versions[0].author
+            or not isinstance(item := head.record.body, Item)
         ):
             continue
         if (
             item.payload is not None
             and item.payload.type not in ("text/markdown", note_type)
             and item.name
-            and not item.name.lower().endswith(MARKUP)
+            and not item.name.lower().endswith(MARKUP_SUFFIXES)
         ):
-            yield held, item
+            yield head, item
 
 
-def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
+def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
     """Tell whether a file was published only as an attachment of this note."""
     # In doubt say no: the file would be deleted with the note, and that is final.
     if is_standalone(db, file):
@@ -177,12 +193,15 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
     # In a followed folder, a pasted picture stops changing, and is imported, before its note.
     is_picture = item.payload is not None and item.payload.type.startswith("image/")
     return is_picture and any(
-        all(any(one.path.is_relative_to(folder.path) for one in sources_of(db, cid)) for cid in (file, note))
+        all(
+            any(source.path.is_relative_to(folder.path) for source in sources_of(db, cid))
+            for cid in (file, note)
+        )
         for folder in followed_folders(db)
     )
 
 
-def _counts(note: Record, audience: str, people: PeopleView) -> bool:
+def _keeps_file(note: Record, audience: str, people: PeopleView) -> bool:
     """Tell whether `note`, which embeds a file shared with `audience`, keeps that file from being deleted.
 
     The user's own notes do, and so do other people's notes in the file's circle.

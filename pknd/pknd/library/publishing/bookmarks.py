@@ -18,10 +18,10 @@ from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, StoredRecord, get_row
 from pknd.storage.store.sources.feeds import feed_title
 
-_NOTE = "text/markdown"
+_NOTE_TYPE = "text/markdown"
 
 
-def bookmark(url: str, note: str | None, title: str | None) -> ParsedContent:
+def make_bookmark(url: str, note: str | None, title: str | None) -> ParsedContent:
     """Build a bookmark from a URL and a Markdown note. Raises CaptureError if either is invalid."""
     if not url.lower().startswith(("http://", "https://")):
         raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
@@ -29,8 +29,8 @@ def bookmark(url: str, note: str | None, title: str | None) -> ParsedContent:
     readers = read_front_matter(note or "").readers
     return ParsedContent(
         kind=ItemKind.BOOKMARK,
-        title=title or address_title(url),
-        media_type=_NOTE,
+        title=title or title_from_url(url),
+        media_type=_NOTE_TYPE,
         text=note or "",
         excerpt=(note or "") + "\n" + url,
         data=data,
@@ -41,12 +41,12 @@ def bookmark(url: str, note: str | None, title: str | None) -> ParsedContent:
     )
 
 
-def address_title(url: str) -> str:
+def title_from_url(url: str) -> str:
     """Make a fallback title from a URL."""
     return url.partition("://")[2].rstrip("/")
 
 
-def own_bookmark(
+def find_own_bookmark(
     db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
 ) -> StoredRecord | None:
     """Find the user's newest bookmark of a URL, preferring one that is shared with `audience`.
@@ -59,24 +59,31 @@ def own_bookmark(
         " ORDER BY time DESC, rowid DESC",
         (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace").decode()),
     ).fetchall()
-    found = [held for (row,) in rows if (held := get_row(db, row)) is not None and _is_of(held, url)]
+    bookmarks = [
+        stored for (row,) in rows if (stored := get_row(db, row)) is not None and _is_bookmark_of(stored, url)
+    ]
     return next(
-        (one for one in found if audience == (one.record.audience or PUBLIC)), next(iter(found), None)
+        (stored for stored in bookmarks if audience == (stored.record.audience or PUBLIC)),
+        next(iter(bookmarks), None),
     )
 
 
-def is_feed_entry(db: sqlite3.Connection, held: StoredRecord) -> bool:
+def is_feed_entry(db: sqlite3.Connection, stored: StoredRecord) -> bool:
     """Tell whether an item came from a feed."""
-    return feed_title(db, held.record) is not None
+    return feed_title(db, stored.record) is not None
 
 
-def _is_of(held: StoredRecord, url: str) -> bool:
-    item = held.record.body
+def _is_bookmark_of(stored: StoredRecord, url: str) -> bool:
+    item = stored.record.body
     # A wiki page may have an address as well; its content is no note.
-    return isinstance(item, Item) and item.url == url and (item.payload is None or item.payload.type == _NOTE)
+    return (
+        isinstance(item, Item)
+        and item.url == url
+        and (item.payload is None or item.payload.type == _NOTE_TYPE)
+    )
 
 
-def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
+def read_bookmark_note(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
     """Read the note of a bookmark. Raises DomainError if the note is not readable on this machine."""
     if item.payload is None:
         return ""
@@ -90,14 +97,18 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
         ) from error
 
 
-def carried_bookmark(before: StoredRecord, item: Item, note: str, *, is_new: bool) -> ParsedContent:
-    """Build a bookmark's next version: the title, tags and URL of version `before`, with the text `note`."""
+def bookmark_with_note(
+    previous: StoredRecord, item: Item, note: str, *, is_note_changed: bool
+) -> ParsedContent:
+    """Build a bookmark's next version: the title, tags and URL of version `previous`, with the text
+    `note`.
+    """
     return replace(
-        bookmark(item.url or "", note, item.title),
-        kind=ItemKind(before.record.kind),
+        make_bookmark(item.url or "", note, item.title),
+        kind=ItemKind(previous.record.kind),
         name=item.name,
         tags=item.tags,
-        # `is_new` says that the note has changed.
-        lang=None if is_new and item.page_sketch is None else item.lang,
-        dated=before.record.dated,
+        # `is_note_changed` says that the note has changed.
+        lang=None if is_note_changed and item.page_sketch is None else item.lang,
+        dated=previous.record.dated,
     )

@@ -11,33 +11,33 @@ from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES, ParsedConte
 from pknd.formats.capture.syntax.comments import comment_spans
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.missing_text import SCANS
-from pknd.library.publishing.analysis import Analysed, Wording
+from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis
 
 _MAX_BYTES_PER_CHAR = 4
 
 
-def wording_of(parsed: ParsedContent, default_lang: str) -> Wording:
+def analysis_input_of(parsed: ParsedContent, default_lang: str) -> AnalysisInput:
     """Select the input for text analysis from parsed content, with at most 4 MiB of text."""
     text = None if parsed.text is None else analysed_part(parsed.text)
-    return Wording(
+    return AnalysisInput(
         parsed.title, text, parsed.excerpt, parsed.media_type, parsed.url, parsed.lang, default_lang
     )
 
 
-def notes_on(parsed: ParsedContent) -> tuple[str, ...]:
+def content_warnings(parsed: ParsedContent) -> tuple[str, ...]:
     """List the warnings to show the user about parsed content, such as too many tags. Blocking."""
-    notes = list(parsed.warnings)
+    warnings = list(parsed.warnings)
     if parsed.missing_text is not None:
         hint = "; the setting recognise can make them findable" if parsed.problem in SCANS else ""
-        notes.append(parsed.missing_text + hint)
-    if (note := language_note(parsed.lang)) is not None:
-        notes.append(note)
+        warnings.append(parsed.missing_text + hint)
+    if (warning := language_note(parsed.lang)) is not None:
+        warnings.append(warning)
     if len(parsed.tags) > limits.TAGS:
-        notes.append(f"it has {len(parsed.tags)} tags; only the first {limits.TAGS} are kept")
-    return (*notes, *note_on_hidden(len(comment_spans(parsed.text or "", parsed.media_type))))
+        warnings.append(f"it has {len(parsed.tags)} tags; only the first {limits.TAGS} are kept")
+    return (*warnings, *hidden_comments_notice(len(comment_spans(parsed.text or "", parsed.media_type))))
 
 
-def note_on_hidden(count: int) -> tuple[str, ...]:
+def hidden_comments_notice(count: int) -> tuple[str, ...]:
     """Build the notice that a text's `<!-- -->` comments stay private."""
     if count == 1:
         return ("its hidden comment stays on your computers",)
@@ -51,16 +51,18 @@ def analysed_part(text: str) -> str:
     return text.encode("utf-8", errors="replace")[:ANALYSED_TEXT_BYTES].decode("utf-8", errors="ignore")
 
 
-def item_body(fields: Item, parsed: ParsedContent, analysed: Analysed, *, payload: Payload | None) -> Item:
+def item_body(
+    fields: Item, parsed: ParsedContent, analysis: TextAnalysis, *, payload: Payload | None
+) -> Item:
     """Build the body of an item's record. Truncate long texts, and drop tags and links over the limit."""
     return replace(
         fields,
-        title=analysed.title,
+        title=analysis.title,
         own_title=fields.own_title if parsed.is_title_given is None else parsed.is_title_given,
         tags=tuple(clipped(tag, limits.TAG_BYTES) for tag in parsed.tags)[: limits.TAGS],
-        lang=analysed.lang,
-        excerpt=analysed.excerpt,
-        sketch=analysed.packed,
+        lang=analysis.lang,
+        excerpt=analysis.excerpt,
+        sketch=analysis.packed_sketch,
         payload=payload,
         links=fields.links[: limits.LINKS],
         duration=min(parsed.duration_ms or fields.duration or 0, limits.TIME_MOST) or None,

@@ -66,7 +66,7 @@ class UnsignedRecord:
     body: Body = field(default_factory=Unknown)
     hidden: Sequence[Insertion] = ()
     """The private passages that were cut from its text."""
-    older_keys: bool = False
+    use_older_keys: bool = False
     """Whether former readers get it too, under the item's older keys. Such a record must hold no text."""
     readers_of: Cid | None = None
     """A version whose readers alone may get it. In a team with a newcomer, that takes the version's key."""
@@ -89,13 +89,13 @@ def retraction_draft(
         (),
         extra,
         body=Retraction(),
-        older_keys=True,
+        use_older_keys=True,
         in_transaction=in_transaction,
         preconditions=preconditions,
     )
 
 
-def page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
+def web_page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     """Draft the records that keep a bookmark's web page, for the user's devices alone."""
     return [
         UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, preconditions=())
@@ -103,17 +103,19 @@ def page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     ]
 
 
-def word_drafts(
+def recognised_word_drafts(
     version: Record, parts: Iterable[RecognisedPart], *preconditions: Precondition
 ) -> list[UnsignedRecord]:
     """Draft the comments that carry a file's recognised words to exactly its readers."""
-    written = (
-        write_part(version, one) for part in parts for one in split_to_fit(part, recognition_kind_of(version))
+    comments = (
+        write_part(version, piece)
+        for part in parts
+        for piece in split_to_fit(part, recognition_kind_of(version))
     )
-    draft = partial(
+    make_draft = partial(
         UnsignedRecord, "comment", version.audience, version.item_id, (), preconditions=preconditions
     )
-    return [draft(extra, version.expires, body=body, readers_of=version.id) for body, extra in written]
+    return [make_draft(extra, version.expires, body=body, readers_of=version.id) for body, extra in comments]
 
 
 def sign_draft(
@@ -146,7 +148,7 @@ class Gate:
         self._db, self._env, self._view = db, env, view
         self._views: dict[str, PeopleView] = {}
         self._keys: dict[str, EpochKey] = {}
-        self.travelling: list[Record] = []
+        self.to_announce: list[Record] = []
         """The records to announce after the commit."""
         self.has_changed_team = False
         # An earlier write may share the transaction.
@@ -161,7 +163,7 @@ class Gate:
             check(db)
         if name_in(audience) is None:
             return
-        view = self._stored_view(audience)
+        view = self._refreshed_view(audience)
         # A reader may still retract a remark, and a former member all that they wrote.
         if audience not in view.circles and not is_retraction:
             raise _not_a_member(audience)
@@ -171,89 +173,93 @@ class Gate:
             raise DomainError(ErrorCode.NOT_YOURS, "you are no longer an admin of its team", "ask one")
         if record.is_item and record.item is not None:
             check_may_edit(state_of(db, record.item), view)
-        self._key(audience)
+        self._current_key(audience)
 
     def seal(self, record: Record, readers_of: Cid | None = None) -> Record:
         """Return a record as peers get it. Unless it is public, it is sealed with its audience's key."""
-        wire = record
+        wire_record = record
         if record.audience is not None:
-            key = self._key_of_past(record.audience, readers_of) or self._key(record.audience)
-            wire = self._sealed(record, key)
-        self.travelling.append(wire)
-        return wire
+            key = self._find_past_key(record.audience, readers_of) or self._current_key(record.audience)
+            wire_record = self._seal_with_key(record, key)
+        self.to_announce.append(wire_record)
+        return wire_record
 
-    def store(self, record: Record, *, older_keys: bool = False, readers_of: Cid | None = None) -> Outcome:
+    def store(
+        self, record: Record, *, use_older_keys: bool = False, readers_of: Cid | None = None
+    ) -> Outcome:
         """Seal and store a record that has no payload."""
         if record.kind == DROP:
-            self._keep_borrowed(record)
-        db, now, wire = self._db, self._env.now(), self.seal(record, readers_of)
-        keys = earlier_keys(db, record, but=scope_of(wire)) if older_keys else []
-        outcome = ingest(db, wire, now=now, inner=None if wire is record else record, near=self._view.near)
-        for copy in (self._sealed(record, key) for key in keys):
+            self._copy_borrowed_content(record)
+        db, now, wire_record = self._db, self._env.now(), self.seal(record, readers_of)
+        keys = earlier_keys(db, record, but=scope_of(wire_record)) if use_older_keys else []
+        outcome = ingest(
+            db, wire_record, now=now, inner=None if wire_record is record else record, near=self._view.near
+        )
+        for copy in (self._seal_with_key(record, key) for key in keys):
             if ingest(db, copy, now=now, inner=record).status is Status.ADDED:
-                self.travelling.append(copy)
+                self.to_announce.append(copy)
         return outcome
 
     def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
         """Store the private comments that were cut from a text, for the user's devices alone."""
         for fields in hidden_fields(text.id, passages) if passages else ():
             draft = UnsignedRecord(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, preconditions=())
-            expect_added(self.store(sign_draft(self._env, draft)), text)
-            self.travelling.insert(0, self.travelling.pop())  # The other devices need it before the text.
+            check_stored(self.store(sign_draft(self._env, draft)), text)
+            self.to_announce.insert(0, self.to_announce.pop())  # The other devices need it before the text.
 
-    def store_page(self, version: Record, page: SavedPage) -> None:
-        for part in page_drafts(version, page):
-            expect_added(self.store(sign_draft(self._env, part)), version)
+    def store_web_page(self, version: Record, page: SavedPage) -> None:
+        for part in web_page_drafts(version, page):
+            check_stored(self.store(sign_draft(self._env, part)), version)
 
     def store_words(self, version: Record, parts: Iterable[RecognisedPart]) -> None:
-        for draft in word_drafts(version, parts):
-            expect_added(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
+        for draft in recognised_word_drafts(version, parts):
+            check_stored(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
 
     def renew_words(self, version: Record) -> None:
         """Repeat a file's recognised words if they expire sooner, or if newcomers read only this version."""
 
-        def is_due(about: Cid | None) -> bool:
-            held = get(self._db, about) if about else None
-            expires_sooner = held is not None and held.record.expires not in (None, version.expires)
-            return expires_sooner or bool(self._key_of_past(version.audience or PUBLIC, about))
+        def needs_copy(subject_id: Cid | None) -> bool:
+            subject = get(self._db, subject_id) if subject_id else None
+            expires_sooner = subject is not None and subject.record.expires not in (None, version.expires)
+            return expires_sooner or bool(self._find_past_key(version.audience or PUBLIC, subject_id))
 
-        self._copy_words(version, is_due)
+        self._copy_words(version, needs_copy)
 
-    def _copy_words(self, version: Record, is_due: Callable[[Cid | None], bool]) -> None:
+    def _copy_words(self, version: Record, needs_copy: Callable[[Cid | None], bool]) -> None:
         parts = stored_words(self._db, version).parts
-        self.store_words(version, [part for part in parts if is_due(subject_of(self._db, part))])
+        self.store_words(version, [part for part in parts if needs_copy(subject_of(self._db, part))])
 
-    def _keep_borrowed(self, drop: Record) -> None:
+    def _copy_borrowed_content(self, drop: Record) -> None:
         """Copy to the current version the web page or words that it borrows from one that may be erased."""
-        held = current_version(self._db, drop.item_id)
-        if held is None or held.record.id in drop.replaces:
+        current = current_version(self._db, drop.item_id)
+        if current is None or current.record.id in drop.replaces:
             return
-        self._copy_words(held.record, drop.replaces.__contains__)
-        if not page_of_version(self._db, held.record) and (page := saved_page(self._db, held.record)):
-            self.store_page(held.record, page)
+        self._copy_words(current.record, drop.replaces.__contains__)
+        if not page_of_version(self._db, current.record) and (page := saved_page(self._db, current.record)):
+            self.store_web_page(current.record, page)
 
-    def _key_of_past(self, audience: str, version: Cid | None) -> EpochKey | None:
+    def _find_past_key(self, audience: str, version: Cid | None) -> EpochKey | None:
         """Find the key of a team's version, unless all who have the current key may have that one too.
 
         Removed members have it as well. They get nothing under it, since only members may prove an epoch.
         """
-        held = get(self._db, version) if version and name_in(audience) else None
-        if held is None or held.scope == (current := self._key(audience).tag):
+        stored = get(self._db, version) if version and name_in(audience) else None
+        if stored is None or stored.scope == (current := self._current_key(audience).tag):
             return None
         holders = key_holders(self._db)
-        if holders[current] and holders[current] <= holders[held.scope]:
+        if holders[current] and holders[current] <= holders[stored.scope]:
             return None
-        if (epoch := epoch_of(self._db, held.scope)) is None:
+        if (epoch := epoch_of(self._db, stored.scope)) is None:
             raise DomainError(ErrorCode.CONFLICT, "this computer lacks the key of the file's readers")
         # The connections must know of each stored removal before this record is announced.
         self.has_changed_team = True
         return epoch.key
 
-    def _sealed(self, record: Record, key: EpochKey) -> Record:
+    def _seal_with_key(self, record: Record, key: EpochKey) -> Record:
         nonce = self._env.random_bytes(NONCE_BYTES)
         return seal_record(record, epoch=key, key=self._env.keys.device_key, nonce=nonce)
 
-    def _stored_view(self, audience: str) -> PeopleView:
+    def _refreshed_view(self, audience: str) -> PeopleView:
         """Bring one circle of the view up to the store, which learns of a removal or a new role first."""
         if audience not in self._views:
             db, view, circles = self._db, self._view, dict(self._view.circles)
@@ -263,19 +269,21 @@ class Gate:
             self._views[audience] = replace(view, circles=circles)
         return self._views[audience]
 
-    def _key(self, audience: str) -> EpochKey:
+    def _current_key(self, audience: str) -> EpochKey:
         """Read an audience's current key, or create it."""
         if audience not in self._keys:
-            self._keys[audience] = (self._circle_key if name_in(audience) else self._own_key)(audience)
+            self._keys[audience] = (self._circle_key if name_in(audience) else self._own_audience_key)(
+                audience
+            )
         return self._keys[audience]
 
-    def _own_key(self, audience: str) -> EpochKey:
+    def _own_audience_key(self, audience: str) -> EpochKey:
         key, grants = current_epoch(self._db, self._env, audience, self._view.readers(audience))
-        self.travelling += grants if audience != PRIVATE else ()
+        self.to_announce += grants if audience != PRIVATE else ()
         return key
 
     def _circle_key(self, audience: str) -> EpochKey:
-        db, view = self._db, self._stored_view(audience)
+        db, view = self._db, self._refreshed_view(audience)
         if audience not in view.circles:
             members = stored_membership(db, audience)
             if members is None or (key := members.last_key(db)) is None:
@@ -300,7 +308,7 @@ def _not_a_member(audience: str) -> DomainError:
     return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))
 
 
-def expect_added(outcome: Outcome, record: Record) -> None:
+def check_stored(outcome: Outcome, record: Record) -> None:
     if outcome.status is Status.RETRACTED:
         raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
     if outcome.reason == DEVICE_REMOVED:

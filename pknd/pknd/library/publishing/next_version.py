@@ -25,11 +25,11 @@ def time_after(now: int, earlier: Iterable[int]) -> int:
 
 def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[Cid], now: int) -> int:
     """Choose a new version's timestamp: after the item's last move, and after any concurrent version."""
-    others = (time_of(db, cid) or 0 for cid in state.heads if cid not in replaces)
-    return time_after(now, [*others, state.position.time])
+    concurrent_times = (time_of(db, cid) or 0 for cid in state.heads if cid not in replaces)
+    return time_after(now, [*concurrent_times, state.position.time])
 
 
-def with_lasting(body: Item, state: ItemState, time: int) -> Item:
+def with_inherited_fields(body: Item, state: ItemState, time: int) -> Item:
     """Copy an item's lasting fields, such as folder, owner and former names, into its new version `body`.
 
     Each version repeats them, because a peer may not have the older versions.
@@ -45,6 +45,6 @@ def with_lasting(body: Item, state: ItemState, time: int) -> Item:
         was=body.was or state.earlier_items,
         editors=body.editors or state.editors,
         owner=state.owner if state.circle else None,
-        formerly=b"".join([one for one in state.name_hashes if one not in own_names][:MAX_FORMER_NAMES])
+        formerly=b"".join([name for name in state.name_hashes if name not in own_names][:MAX_FORMER_NAMES])
         or None,
     )

@@ -41,15 +41,15 @@ class WriteConflict(DomainError):
         super().__init__(ErrorCode.CONFLICT, f"{cause}, so nothing was saved", hint)
 
 
-async def replanning(act: Callable[[], Awaitable[T]]) -> T:
+async def retry_on_conflict(attempt: Callable[[], Awaitable[T]]) -> T:
     """Run an act that plans and commits, again if it is overtaken."""
     for _ in range(_MAX_ATTEMPTS - 1):
         with suppress(WriteConflict):
-            return await act()
-    return await act()
+            return await attempt()
+    return await attempt()
 
 
-def goes_on(state: ItemState, base: Cid | None = None) -> Precondition:
+def not_ended_or_erased(state: ItemState, base: Cid | None = None) -> Precondition:
     """Expect that an item has not ended, and that no words of it were erased. It may get other versions.
 
     `base` is the held version that the plan has read. Its drop can arrive after the new level.
@@ -63,20 +63,20 @@ def same_heads(state: ItemState) -> Precondition:
     """Expect also the same current versions, folder and trash. An act that copies or destroys needs that."""
 
     def check(db: sqlite3.Connection) -> None:
-        goes_on(state)(db)
-        now, facts = state_of(db, state.item), attrgetter("heads", "late_versions", "position", "trash")
-        if facts(now) != facts(state):
-            raise WriteConflict(f"{now.text_merge.title!r} has just changed")
+        not_ended_or_erased(state)(db)
+        current, facts = state_of(db, state.item), attrgetter("heads", "late_versions", "position", "trash")
+        if facts(current) != facts(state):
+            raise WriteConflict(f"{current.text_merge.title!r} has just changed")
 
     return check
 
 
 def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], object]) -> Precondition:
     """Expect that `read` returns what it returns now."""
-    planned = read(db)
+    expected = read(db)
 
-    def check(later: sqlite3.Connection) -> None:
-        if read(later) != planned:
+    def check(write_db: sqlite3.Connection) -> None:
+        if read(write_db) != expected:
             raise WriteConflict
 
     return check
@@ -90,18 +90,18 @@ def same_remarks(db: sqlite3.Connection, item: Cid) -> Precondition:
 def no_new_links(db: sqlite3.Connection, file: Cid) -> Precondition:
     """Expect that no further item shows a file."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND head"  # noqa: S608
-    planned = set(db.execute(query, (file,)))
+    expected = set(db.execute(query, (file,)))
 
-    def check(later: sqlite3.Connection) -> None:
-        if not planned.issuperset(later.execute(query, (file,))):
+    def check(write_db: sqlite3.Connection) -> None:
+        if not expected.issuperset(write_db.execute(query, (file,))):
             raise WriteConflict("a page has just begun to show one of its files")
 
     return check
 
 
-def same_source(path: Path, *known: Source | None) -> Precondition:
-    """Expect that a file has no other version than those `known`."""
-    return partial(_check_source, path, tuple(source.record for source in known if source))
+def same_source(path: Path, *known_sources: Source | None) -> Precondition:
+    """Expect that a file has no other version than those `known_sources`."""
+    return partial(_check_source, path, tuple(source.record for source in known_sources if source))
 
 
 def _check_source(path: Path, versions: tuple[Cid, ...], db: sqlite3.Connection) -> None:
@@ -117,13 +117,13 @@ def _check_item(
     base: Cid | None,
     db: sqlite3.Connection,
 ) -> None:
-    now = state_of(db, item)
-    if now.ended != ended or (had_heads and not now.heads):
-        if (new := new_item_of(db, item)) is None:
+    current = state_of(db, item)
+    if current.ended != ended or (had_heads and not current.heads):
+        if (new_item := new_item_of(db, item)) is None:
             raise WriteConflict(
                 "it has just been deleted or moved", "publish your text as a new page or note"
             )
-        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
+        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_item)})
         raise WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
-    if (now.level, now.max_level) != levels or (now.max_level and base and get(db, base) is None):
+    if (current.level, current.max_level) != levels or (current.max_level and base and get(db, base) is None):
         raise WriteConflict("words of it have just been erased")

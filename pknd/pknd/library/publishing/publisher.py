@@ -30,29 +30,39 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
-from pknd.library.contents.hidden_comments import for_others, former_comments, was_hidden
-from pknd.library.contents.media_texts import described, keep_text
-from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, same_payload
+from pknd.library.contents.hidden_comments import (
+    find_legacy_comments,
+    strip_hidden_comments,
+    was_hidden_by_user,
+)
+from pknd.library.contents.media_texts import add_media_metadata, store_document_text
+from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, reuse_payload
 from pknd.library.links.mentions import with_known_mentions, with_mentions
-from pknd.library.links.reused_titles import renew_links
-from pknd.library.links.tables import Targets, handle_of, next_targets, with_targets, with_titles
+from pknd.library.links.reused_titles import retarget_reused_titles
+from pknd.library.links.tables import (
+    Targets,
+    add_title_targets,
+    choose_link_targets,
+    handle_of,
+    with_link_table,
+)
 from pknd.library.links.targets import hrefs_of
-from pknd.library.links.titles import Origin
-from pknd.library.publishing.analysis import Analysed, analyse_items
-from pknd.library.publishing.attachments import as_annex
-from pknd.library.publishing.drafts import item_body, wording_of
+from pknd.library.links.titles import LinkOrigin
+from pknd.library.publishing.analysis import TextAnalysis, analyse_items
+from pknd.library.publishing.attachments import with_annex_link
+from pknd.library.publishing.drafts import analysis_input_of, item_body
 from pknd.library.publishing.gate import (
     Gate,
     TransactionStep,
     UnsignedRecord,
+    check_stored,
     check_writable,
-    expect_added,
     sign_draft,
 )
-from pknd.library.publishing.next_version import version_time, with_lasting
-from pknd.library.publishing.preconditions import Precondition, WriteConflict, replanning
+from pknd.library.publishing.next_version import version_time, with_inherited_fields
+from pknd.library.publishing.preconditions import Precondition, WriteConflict, retry_on_conflict
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
+from pknd.library.publishing.web_pages import copy_web_page_fields, with_web_page
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
@@ -80,7 +90,7 @@ _P = ParamSpec("_P")
 _NO_FIELDS = Item("")
 
 
-def _setter(
+def _make_field_setter(
     _: Callable[Concatenate[str, _P], Item],
 ) -> Callable[Concatenate[UnsignedVersion, _P], UnsignedVersion]:
     """Make a method that sets fields. The type checker takes its keywords from `Item`."""
@@ -102,8 +112,8 @@ class UnsignedVersion:
     """The source file on disk that the draft was read from."""
     moved_from: Path | None = None
     """The previous path of the source file, if it has moved."""
-    traces: bool = False  # keep the camera metadata of a picture or video
-    same_as: Record | None = None
+    keep_metadata: bool = False  # keep the camera metadata of a picture or video
+    same_content_as: Record | None = None
     """An existing version whose binary content the draft reuses."""
     words_from: Record | None = None
     """The version of another item with this content, whose recognised words come along."""
@@ -111,47 +121,47 @@ class UnsignedVersion:
     """When the item expires and is deleted on all machines, in ms since 1970."""
     base: Record | None = None
     """The version that the draft continues."""
-    entry: FeedEntryInfo | None = None
+    feed_entry: FeedEntryInfo | None = None
     web_page: SavedPage | None = None
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
     """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
-    written_at: Path | None = None
+    link_base_path: Path | None = None
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
     """Whether it is a new item, published only because a note embeds it."""
     is_by_others: bool = False
     """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
-    is_notice: bool = False
+    is_move_notice: bool = False
     """Whether it is the "This has moved" version that ends an old item after an audience change."""
-    hides_as_before: bool = False
+    uses_legacy_hiding: bool = False
     """Whether a passage that an earlier release hid from the item's readers stays hidden."""
     batch: bytes | None = None  # shared by the first versions of one import
     preconditions: tuple[Precondition, ...] = ()
 
-    with_fields = _setter(Item)
+    with_fields = _make_field_setter(Item)
 
     @property
     def extra(self) -> dict[str, Value]:
         """The record's fields outside its body."""
         fields: dict[str, Value] = {
             ATTACHED_FIELD: self.is_attached,
-            MOVED_FIELD: self.is_notice,
+            MOVED_FIELD: self.is_move_notice,
             BATCH_FIELD: self.batch or False,
-            ENTRY_FIELD: self.entry is not None and self.entry.to_field(),
+            ENTRY_FIELD: self.feed_entry is not None and self.feed_entry.to_field(),
         }
         return {name: value for name, value in fields.items() if value}
 
-    def parted(self) -> tuple[ParsedContent, Sequence[Insertion]]:
+    def split_hidden(self) -> tuple[ParsedContent, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
         if self.audience == PRIVATE:
             return self.parsed, ()
-        return for_others(self.parsed, as_before=self.hides_as_before)
+        return strip_hidden_comments(self.parsed, legacy_rules=self.uses_legacy_hiding)
 
     @property
     def content(self) -> ParsedContent:
         """Return the content for readers, without private comments such as `<!-- -->`. Blocking."""
-        return self.parted()[0]
+        return self.split_hidden()[0]
 
 
 @value_class
@@ -163,11 +173,11 @@ class SignedDraft:
     draft: UnsignedVersion
     sketch: Sketch | None
     hidden: Sequence[Insertion] = ()
-    on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
+    blocks_on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
 
 
 @dataclass
-class _Deferred:
+class _DeferredFile:
     file: SignedDraft
 
 
@@ -188,10 +198,10 @@ class Publisher:
         self._people = people
         self._config = config
         self._announce = announce  # called with records once they are on disk
-        self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
+        self.check_free_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
         # Weak, so that the files of a refused text are forgotten.
-        self._waiting = WeakValueDictionary[Cid, _Deferred]()
+        self._deferred_files = WeakValueDictionary[Cid, _DeferredFile]()
 
     async def publish(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
         """Sign, store and announce drafts. Return when all are on disk.
@@ -200,13 +210,13 @@ class Publisher:
             CaptureError: a file cannot be read.
             DomainError: a record would be invalid, the gate refuses it, or the disk is full.
         """
-        made = await self.sign(drafts)
-        await self.commit(made)
-        return made
+        signed_drafts = await self.sign(drafts)
+        await self.commit(signed_drafts)
+        return signed_drafts
 
-    def check_room(self, made: Sequence[SignedDraft]) -> None:
+    def check_room(self, signed_drafts: Sequence[SignedDraft]) -> None:
         """Raise DomainError if the disk has no room for these records. Call it before `commit`. Blocking."""
-        self.check_bytes(sum(_bytes_needed(one) for one in made))
+        self.check_free_bytes(sum(_bytes_needed(signed) for signed in signed_drafts))
 
     @property
     def people(self) -> PeopleView:
@@ -220,67 +230,74 @@ class Publisher:
     def keep_metadata(self) -> bool:
         return self._config.config.keep_metadata
 
-    def described(self, parsed: ParsedContent) -> ParsedContent:
+    def with_media_details(self, parsed: ParsedContent) -> ParsedContent:
         """Add the metadata and text extracted from an audio, video or document file. Blocking."""
-        return described(parsed, self.media)
+        return add_media_metadata(parsed, self.media)
 
     async def sign(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
-        return await asyncio.to_thread(self.make_all, drafts) if drafts else []
+        return await asyncio.to_thread(self.sign_all, drafts) if drafts else []
 
-    def make_all(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
+    def sign_all(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
         """Turn drafts into signed records, without storing them. Blocking.
 
         Raises CaptureError or DomainError if a draft cannot be published.
         """
-        drafts = [replace(draft, parsed=self.described(draft.parsed)) for draft in drafts]
-        analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
-        made = [self.make(draft, one) for draft, one in zip(drafts, analysed, strict=True)]
-        self.check_room(made)
-        return made
+        drafts = [replace(draft, parsed=self.with_media_details(draft.parsed)) for draft in drafts]
+        analyses = analyse_items([analysis_input_of(draft.content, self.default_lang) for draft in drafts])
+        signed_drafts = [
+            self.sign_analysed(draft, analysis) for draft, analysis in zip(drafts, analyses, strict=True)
+        ]
+        self.check_room(signed_drafts)
+        return signed_drafts
 
-    def make_file(self, draft: UnsignedVersion) -> SignedDraft:
+    def sign_file(self, draft: UnsignedVersion) -> SignedDraft:
         """Sign a draft, and move its large blocks to disk, since a commit may have many files. Blocking."""
-        [made] = self.make_all([draft])
-        if made.plan is None:
-            return made
-        large = {cid: block for cid, block in made.plan.blocks if len(block) > IN_ROW_BYTES}
+        [signed] = self.sign_all([draft])
+        if signed.plan is None:
+            return signed
+        large = {cid: block for cid, block in signed.plan.blocks if len(block) > IN_ROW_BYTES}
         for cid, block in large.items():
             self._env.store.files.write(cid, block)
-        plan = replace(made.plan, blocks=tuple(one for one in made.plan.blocks if one[0] not in large))
-        draft = replace(made.draft, parsed=replace(made.draft.parsed, data=b""))
-        return replace(made, plan=plan, draft=draft, on_disk=[(cid, len(large[cid])) for cid in large])
+        plan = replace(
+            signed.plan,
+            blocks=tuple(id_and_block for id_and_block in signed.plan.blocks if id_and_block[0] not in large),
+        )
+        draft = replace(signed.draft, parsed=replace(signed.draft.parsed, data=b""))
+        return replace(
+            signed, plan=plan, draft=draft, blocks_on_disk=[(cid, len(large[cid])) for cid in large]
+        )
 
-    def make(self, draft: UnsignedVersion, analysed: Analysed) -> SignedDraft:
+    def sign_analysed(self, draft: UnsignedVersion, analysis: TextAnalysis) -> SignedDraft:
         """Turn a draft into a signed record. A non-public payload gets a key of its own. Blocking.
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
         check_writable(self.people, draft.audience)
-        if self._would_reveal(draft):
-            draft = replace(draft, hides_as_before=True)
-            [analysed] = analyse_items([wording_of(draft.content, self.default_lang)])
-        parsed, hidden = draft.parted()
-        traces = draft.traces or draft.audience == PRIVATE or self.keep_metadata
+        if self._would_reveal_hidden(draft):
+            draft = replace(draft, uses_legacy_hiding=True)
+            [analysis] = analyse_items([analysis_input_of(draft.content, self.default_lang)])
+        parsed, hidden = draft.split_hidden()
+        keep_metadata = draft.keep_metadata or draft.audience == PRIVATE or self.keep_metadata
         plan = (
             plan_payload(
-                _kept(parsed),
+                _mark_upload_for_copy(parsed),
                 sealed=draft.audience != PUBLIC,
                 random_bytes=self._env.random_bytes,
-                traces=traces,
+                keep_metadata=keep_metadata,
             )
-            if draft.same_as is None
-            else same_payload(draft.same_as)
+            if draft.same_content_as is None
+            else reuse_payload(draft.same_content_as)
         )
         payload = None if plan is None else plan.payload
-        body = item_body(draft.fields, parsed, analysed, payload=payload)
-        body, time, text = self._completed(body, draft)
+        body = item_body(draft.fields, parsed, analysis, payload=payload)
+        body, time, text = self._complete_body(body, draft)
         if text is not None and text != draft.parsed.text:
-            return self.make(replace(draft, parsed=_respelled(draft.parsed, text)), analysed)
+            return self.sign_analysed(replace(draft, parsed=_with_text(draft.parsed, text)), analysis)
         body = with_mentions(body, parsed, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
         kind, extra = parsed.kind.value, draft.extra or None
-        whole = UnsignedRecord(
+        unsigned = UnsignedRecord(
             kind,
             draft.audience,
             draft.item,
@@ -290,97 +307,106 @@ class Publisher:
             body=body,
             preconditions=(),
         )
-        record = sign_draft(self._env, whole, time=time, dated=parsed.dated)
-        return SignedDraft(record, plan, draft, analysed.sketch, hidden)
+        record = sign_draft(self._env, unsigned, time=time, dated=parsed.dated)
+        return SignedDraft(record, plan, draft, analysis.indexed_text, hidden)
 
-    def _would_reveal(self, draft: UnsignedVersion) -> bool:
+    def _would_reveal_hidden(self, draft: UnsignedVersion) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
         items = draft.fields.was if draft.item is None else (draft.item,)
-        if not items or not (passages := former_comments(draft.parsed)):
+        if not items or not (passages := find_legacy_comments(draft.parsed)):
             return False
-        return self._env.store.read_now(lambda db: was_hidden(db, passages, items, self.people.me))
+        return self._env.store.read_now(lambda db: was_hidden_by_user(db, passages, items, self.people.me))
 
     async def commit(
         self,
         records: Sequence[SignedDraft | UnsignedRecord],
         *preconditions: Precondition,
         in_transaction: TransactionStep | None = None,
-        refused: Callable[[SignedDraft, DomainError], None] | None = None,
+        on_refused: Callable[[SignedDraft, DomainError], None] | None = None,
     ) -> list[tuple[Record, Outcome]]:
         """Store versions and then the other records in one transaction, and announce them. Return the others.
 
         The transaction first checks `preconditions`, the premises of each record, and the user's role. A
-        failed check raises DomainError and stores nothing. With `refused`, such a version alone is left out.
+        failed
+        check raises DomainError and stores nothing. With `on_refused`, such a version alone is left out.
         """
-        env, made = self._env, [one for one in records if isinstance(one, SignedDraft)]
-        if not preconditions and any(one.draft.item and not one.draft.preconditions for one in made):
+        env, versions = self._env, [record for record in records if isinstance(record, SignedDraft)]
+        if not preconditions and any(
+            version.draft.item and not version.draft.preconditions for version in versions
+        ):
             raise ValueError("a later version needs premises")
-        linked = {cid for one in made for cid in body_of(one.record).links} if self._waiting else ()
-        made += [waiting.file for cid in linked if (waiting := self._waiting.get(cid))]
-        for plan in filter(None, (one.plan for one in made)):
+        linked = (
+            {cid for version in versions for cid in body_of(version.record).links}
+            if self._deferred_files
+            else ()
+        )
+        versions += [deferred.file for cid in linked if (deferred := self._deferred_files.get(cid))]
+        for plan in filter(None, (version.plan for version in versions)):
             # Write and sync large blocks in a separate thread, so as not to block the shared writer.
             for cid, block in plan.blocks:
                 if len(block) > IN_ROW_BYTES:
                     await asyncio.to_thread(env.store.files.write, cid, block)
-            if plan.is_copied and plan.reference is not None:
-                await asyncio.to_thread(write_copy, env.store.files, _own_file(plan.reference))
+            if plan.needs_copy and plan.reference is not None:
+                await asyncio.to_thread(write_copy, env.store.files, _as_own_file(plan.reference))
 
         def work(db: sqlite3.Connection) -> tuple[Gate, list[tuple[Record, Outcome]]]:
             gate, admitted, stored = Gate(db, env, self.people), [], []
             for check in preconditions:
                 check(db)
-            for one in made:
+            for version in versions:
                 try:
-                    gate.admit(one.record, one.draft.preconditions)
-                    admitted.append(one)
+                    gate.admit(version.record, version.draft.preconditions)
+                    admitted.append(version)
                 except DomainError as error:
-                    if refused is None:
+                    if on_refused is None:
                         raise
-                    refused(one, error)
-            others = [(one, sign_draft(env, one)) for one in records if isinstance(one, UnsignedRecord)]
+                    on_refused(version, error)
+            others = [
+                (draft, sign_draft(env, draft)) for draft in records if isinstance(draft, UnsignedRecord)
+            ]
             for draft, record in others:
                 gate.admit(record, draft.preconditions, needs_admin=draft.needs_admin)
             if admitted:
                 self._store_versions(db, gate, admitted)
             for draft, record in others:
-                outcome = gate.store(record, older_keys=draft.older_keys, readers_of=draft.readers_of)
-                expect_added(outcome, record)
+                outcome = gate.store(record, use_older_keys=draft.use_older_keys, readers_of=draft.readers_of)
+                check_stored(outcome, record)
                 gate.store_hidden(record, draft.hidden)
                 stored.append((record, outcome))
             # Only now, since an erasure may just have cleaned them.
-            for one in (one for one in admitted if one.draft.same_as is not None):
-                gate.renew_words(one.record)
-            for finish in filter(None, (*(draft.in_transaction for draft, _ in others), in_transaction)):
-                finish(db)
+            for version in (version for version in admitted if version.draft.same_content_as is not None):
+                gate.renew_words(version.record)
+            for step in filter(None, (*(draft.in_transaction for draft, _ in others), in_transaction)):
+                step(db)
             return gate, stored
 
         gate, stored = await env.store.write(work)
         for cid in linked:
-            self._waiting.pop(cid, None)
+            self._deferred_files.pop(cid, None)
         if gate.has_changed_team:
             await self._people.circles_changed(())
-        if gate.travelling:
-            self._announce(gate.travelling)
+        if gate.to_announce:
+            self._announce(gate.to_announce)
         return stored
 
     def defer(self, file: SignedDraft, *preconditions: Precondition) -> Callable[[], Awaitable[None]]:
         """Let a file join the commit of a version that links to it. The result commits it if none has."""
 
         async def commit() -> None:
-            if self._waiting.pop(deferred.file.record.id, None):
+            if self._deferred_files.pop(deferred.file.record.id, None):
                 await self.commit([file], *preconditions)
 
-        self._waiting[file.record.id] = deferred = _Deferred(file)
+        self._deferred_files[file.record.id] = deferred = _DeferredFile(file)
         return commit
 
     async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[UnsignedRecord]]) -> None:
         """Commit the records that `plan` drafts, and plan again if they are overtaken."""
 
-        async def act() -> None:
+        async def attempt() -> None:
             if drafts := await self._env.store.read(plan):
                 await self.commit(drafts)
 
-        await replanning(act)
+        await retry_on_conflict(attempt)
 
     async def write_public(
         self,
@@ -404,149 +430,159 @@ class Publisher:
             ]
         )
 
-    def _store_versions(self, db: sqlite3.Connection, gate: Gate, made: Sequence[SignedDraft]) -> None:
+    def _store_versions(self, db: sqlite3.Connection, gate: Gate, versions: Sequence[SignedDraft]) -> None:
         files, arrivals = self._env.store.files, []
-        for one in made:
+        for version in versions:
             # Each version has its own copy, so that older ones can be erased.
-            base = one.draft.base or one.record
-            if has_page(one.record) and (page := one.draft.web_page or saved_page(db, base)):
+            base = version.draft.base or version.record
+            if has_page(version.record) and (page := version.draft.web_page or saved_page(db, base)):
                 # First, so that the index finds it.
-                gate.store_page(one.record, page)
-            inner = None if one.record.audience is None else one.record
-            arrivals.append(Arrival(gate.seal(one.record), inner, one.sketch, complete=one.plan is not None))
+                gate.store_web_page(version.record, page)
+            inner = None if version.record.audience is None else version.record
+            arrivals.append(
+                Arrival(gate.seal(version.record), inner, version.sketch, complete=version.plan is not None)
+            )
         outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.near)
         blocks: list[tuple[Cid, bytes, int]] = []
-        for one, outcome in zip(made, outcomes, strict=True):
-            expect_added(outcome, one.record)
-            if one.on_disk and len(put_files(db, files, one.on_disk, record=outcome.rowid)) < len(
-                one.on_disk
-            ):
+        for version, outcome in zip(versions, outcomes, strict=True):
+            check_stored(outcome, version.record)
+            if version.blocks_on_disk and len(
+                put_files(db, files, version.blocks_on_disk, record=outcome.rowid)
+            ) < len(version.blocks_on_disk):
                 raise WriteConflict("the store has just deleted its unused files")
-            if one.plan is not None:
-                blocks += [(cid, block, outcome.rowid) for cid, block in one.plan.blocks]
-                if one.plan.same_as is not None:
-                    share_blocks(db, one.plan.same_as, record=outcome.rowid)
-                if (own := one.plan.reference) is not None:
-                    if one.plan.is_copied:
-                        put_copy(db, files, _own_file(own), record=outcome.rowid)
+            if version.plan is not None:
+                blocks += [(cid, block, outcome.rowid) for cid, block in version.plan.blocks]
+                if version.plan.same_as is not None:
+                    share_blocks(db, version.plan.same_as, record=outcome.rowid)
+                if (reference := version.plan.reference) is not None:
+                    if version.plan.needs_copy:
+                        put_copy(db, files, _as_own_file(reference), record=outcome.rowid)
                     else:
-                        put_own_file(db, _own_file(own), record=outcome.rowid)
+                        put_own_file(db, _as_own_file(reference), record=outcome.rowid)
         put_blocks(db, files, blocks)
-        for one, outcome in zip(made, outcomes, strict=True):
-            gate.store_hidden(one.record, one.hidden)
-            keep_text(db, outcome.rowid, one.record, one.draft.parsed)
-            if (original := one.draft.words_from) is not None:
-                gate.store_words(one.record, stored_words(db, original).parts)
-            if one.draft.source is not None and one.draft.moved_from is not None:
-                move_source(db, one.draft.moved_from, one.draft.source.path)
-        read = [(version.draft.source, version.draft.audience) for version in made]
-        release_published(db, [(file.path, file.digest, audience) for file, audience in read if file])
-        put_sources(db, [source for one in made if (source := _source(one)) is not None])
+        for version, outcome in zip(versions, outcomes, strict=True):
+            gate.store_hidden(version.record, version.hidden)
+            store_document_text(db, outcome.rowid, version.record, version.draft.parsed)
+            if (original := version.draft.words_from) is not None:
+                gate.store_words(version.record, stored_words(db, original).parts)
+            if version.draft.source is not None and version.draft.moved_from is not None:
+                move_source(db, version.draft.moved_from, version.draft.source.path)
+        source_files = [(version.draft.source, version.draft.audience) for version in versions]
+        release_published(db, [(file.path, file.digest, audience) for file, audience in source_files if file])
+        put_sources(db, [source for version in versions if (source := _source_of(version)) is not None])
 
-    def announce_wire(self, records: Sequence[Record]) -> None:
+    def announce_stored(self, records: Sequence[Record]) -> None:
         """Announce records that another service has stored."""
         self._announce(records)
 
-    def _completed(self, body: Item, draft: UnsignedVersion) -> tuple[Item, int, str | None]:
+    def _complete_body(self, body: Item, draft: UnsignedVersion) -> tuple[Item, int, str | None]:
         """Fill in the fields of a new version that need a database read, such as its link targets.
 
         Return the body, the version's timestamp, and the text with updated links (None if the text stays).
         """
         hrefs, item, now = hrefs_of(draft.parsed), draft.item, self._env.now()
-        body = as_annex(with_web_page(body, plain_text(draft.web_page)) if draft.web_page else body)
+        body = with_annex_link(with_web_page(body, plain_text(draft.web_page)) if draft.web_page else body)
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
-        def linked(db: sqlite3.Connection, body: Item) -> tuple[Item, str | None]:
+        def add_links(db: sqlite3.Connection, body: Item) -> tuple[Item, str | None]:
             if is_resolved and draft.targets:
-                return with_targets(body, draft.targets, item), None
+                return with_link_table(body, draft.targets, item), None
             if not hrefs:
                 return body, None
-            targets, text = self._targets(db, body, draft, hrefs)
-            return with_targets(body, targets, item), text
+            targets, text = self._resolve_links(db, body, draft, hrefs)
+            return with_link_table(body, targets, item), text
 
-        def later(db: sqlite3.Connection, item: Cid) -> tuple[Item, int, str | None]:
+        def complete_later_version(db: sqlite3.Connection, item: Cid) -> tuple[Item, int, str | None]:
             state = state_of(db, item)
             time = version_time(db, state, draft.replaces, now)
-            new = with_lasting(self._opened(body, draft, state.kind), state, time)
-            new = replace(new, cleaned=draft.fields.cleaned or level_of(db, state, draft.replaces) or None)
-            if not draft.web_page and new.url is not None and draft.base:
-                new = with_web_page_of(new, body_of(draft.base))
-            new, text = linked(db, replace(new, handle=handle_of(db, item)))
-            return new, time, text
+            new_body = with_inherited_fields(self._with_editors(body, draft, state.kind), state, time)
+            new_body = replace(
+                new_body, cleaned=draft.fields.cleaned or level_of(db, state, draft.replaces) or None
+            )
+            if not draft.web_page and new_body.url is not None and draft.base:
+                new_body = copy_web_page_fields(new_body, body_of(draft.base))
+            new_body, text = add_links(db, replace(new_body, handle=handle_of(db, item)))
+            return new_body, time, text
 
         read = self._env.store.read_now
         if item is not None:
-            return read(lambda db: later(db, item))
-        first = self._opened(body, draft, "")
+            return read(lambda db: complete_later_version(db, item))
+        first_body = self._with_editors(body, draft, "")
         if is_resolved and draft.targets:
-            return with_targets(first, draft.targets, None), now, None
-        return read(lambda db: linked(db, first))[0] if hrefs else first, now, None
+            return with_link_table(first_body, draft.targets, None), now, None
+        return read(lambda db: add_links(db, first_body))[0] if hrefs else first_body, now, None
 
-    def _opened(self, body: Item, draft: UnsignedVersion, kind_before: str) -> Item:
+    def _with_editors(self, body: Item, draft: UnsignedVersion, kind_before: str) -> Item:
         """When an item becomes a page for trusted people to edit, let this device accept their edits."""
-        opens = (draft.parsed.kind, draft.audience) == (
+        becomes_editable = (draft.parsed.kind, draft.audience) == (
             ItemKind.PAGE,
             TRUSTED,
         ) and kind_before != ItemKind.PAGE
-        return replace(body, editors=body.editors or self._env.keys.device.hex()) if opens else body
+        return (
+            replace(body, editors=body.editors or self._env.keys.device.hex()) if becomes_editable else body
+        )
 
-    def _targets(
+    def _resolve_links(
         self, db: sqlite3.Connection, body: Item, draft: UnsignedVersion, hrefs: Sequence[str]
     ) -> tuple[Targets, str | None]:
         item, text = draft.item, None
-        path = draft.written_at if draft.source is None else draft.source.path
-        before = filter(None, (*draft.replaces, draft.fields.derived_from))
-        stated = draft.targets or next_targets(
+        path = draft.link_base_path if draft.source is None else draft.source.path
+        base_ids = filter(None, (*draft.replaces, draft.fields.derived_from))
+        known_targets = draft.targets or choose_link_targets(
             db,
             hrefs,
             path or (path_of(db, item) if item and not draft.is_by_others else None),
-            before,
-            is_read=path is not None,
+            base_ids,
+            is_from_file=path is not None,
         )
-        origin = Origin(
+        origin = LinkOrigin(
             self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
         )
         if draft.replaces and draft.parsed.text and not draft.targets:
-            files, whole = self._env.store.files, draft.parsed.text
-            stated, text = renew_links(db, files, whole, stated, origin, draft.replaces)
+            files, full_text = self._env.store.files, draft.parsed.text
+            known_targets, text = retarget_reused_titles(
+                db, files, full_text, known_targets, origin, draft.replaces
+            )
             # A file's text stays as it is, and so does a text of which only a part was read.
-            if draft.source is not None or draft.parsed.data != whole.encode():
+            if draft.source is not None or draft.parsed.data != full_text.encode():
                 text = None
-        targets = with_titles(
-            db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
+        targets = add_title_targets(
+            db, hrefs, known_targets, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
         )
         return targets, text
 
 
-def _respelled(parsed: ParsedContent, text: str) -> ParsedContent:
+def _with_text(parsed: ParsedContent, text: str) -> ParsedContent:
     data, links = text.encode(), links_of(without_comments(text, parsed.media_type))
     return replace(parsed, text=text, data=data, size=len(data), links=links)
 
 
-def _own_file(own: FileReference) -> OwnFile:
-    return OwnFile(own.path, own.size, own.mtime_ns, own.key, own.chunks, own.pieces)
+def _as_own_file(reference: FileReference) -> OwnFile:
+    return OwnFile(
+        reference.path, reference.size, reference.mtime_ns, reference.key, reference.chunks, reference.pieces
+    )
 
 
-def _source(made: SignedDraft) -> Source | None:
-    if made.draft.source is None:
+def _source_of(signed: SignedDraft) -> Source | None:
+    if signed.draft.source is None:
         return None
-    return Source(made.draft.source, made.record.item_id, made.record.id)
+    return Source(signed.draft.source, signed.record.item_id, signed.record.id)
 
 
-def _kept(parsed: ParsedContent) -> ParsedContent:
+def _mark_upload_for_copy(parsed: ParsedContent) -> ParsedContent:
     """Mark a browser upload for copying into the store, because its temporary file will be deleted."""
     return replace(parsed, is_copied=True) if parsed.path and is_uploaded(parsed.path) else parsed
 
 
-def _bytes_needed(made: SignedDraft) -> int:
+def _bytes_needed(signed: SignedDraft) -> int:
     # The record, its index entries and its pages in SQLite's log take about twice its bytes again.
-    blocks = () if made.plan is None else made.plan.blocks
-    copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
+    blocks = () if signed.plan is None else signed.plan.blocks
+    copied = signed.plan.reference if signed.plan is not None and signed.plan.needs_copy else None
     size = 0 if copied is None else copied.size
-    size += 3 * sum(len(text) for _, text in made.hidden)
+    size += 3 * sum(len(text) for _, text in signed.hidden)
     return (
-        3 * len(made.record.block)
+        3 * len(signed.record.block)
         + sum(len(block) for _, block in blocks)
         + size
-        + (len(made.draft.web_page.text) if made.draft.web_page else 0)
+        + (len(signed.draft.web_page.text) if signed.draft.web_page else 0)
     )

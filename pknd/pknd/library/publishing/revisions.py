@@ -8,12 +8,12 @@ from pkn_protocol.records.bodies import inherited_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.publishing.preconditions import goes_on
+from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.own_circles import PUBLIC
 
 
-def draft_next(
+def draft_next_version(
     state: ItemState,
     base: Record,
     parsed: ParsedContent,
@@ -29,20 +29,20 @@ def draft_next(
     """
     body = body_of(base)
     keeps_content = parsed.data is None and parsed.path is None and body.payload is not None
-    links = origin_of(body) if has_new_text else body.links
+    links = excerpt_source_ids(body) if has_new_text else body.links
     return UnsignedVersion(
         parsed,
         base.audience or PUBLIC,
         base.item_id,
         replaces,
         Item("", links=links, duration=body.duration if keeps_content else None, **inherited_fields(body)),
-        same_as=base if keeps_content and not has_new_text else None,
+        same_content_as=base if keeps_content and not has_new_text else None,
         base=base,
         expires=base.expires,
-        preconditions=(goes_on(state, base.id),),
+        preconditions=(not_ended_or_erased(state, base.id),),
     )
 
 
-def origin_of(item: Item) -> tuple[Cid, ...]:
+def excerpt_source_ids(item: Item) -> tuple[Cid, ...]:
     """Return the id of an excerpt's source item as a 1-tuple, or () if `item` is not an excerpt."""
     return () if item.derived_from is None else item.links[:1]

@@ -13,7 +13,7 @@ from pknd.social.trust.audiences import find_audience, full_circle_name
 from pknd.social.trust.view import PeopleView
 
 
-def with_circle(parsed: ParsedContent, view: PeopleView, asked: str | None) -> ParsedContent:
+def with_stated_audience(parsed: ParsedContent, view: PeopleView, requested: str | None) -> ParsedContent:
     """Give a text the audience that its front matter names, as in `audience: family`."""
     if parsed.circle is None:
         return parsed
@@ -21,11 +21,13 @@ def with_circle(parsed: ParsedContent, view: PeopleView, asked: str | None) -> P
         audience = find_audience(view, parsed.circle, members=False)
     except DomainError:
         return parsed  # an unknown name leaves the text private
-    warnings = tuple(one for one in parsed.warnings if not NoticeCode.UNKNOWN_AUDIENCE.matches(one))
+    warnings = tuple(
+        warning for warning in parsed.warnings if not NoticeCode.UNKNOWN_AUDIENCE.matches(warning)
+    )
     # A friend could choose a name that old notes use, and so receive them. Such a name counts only
-    # once the user has joined the circle, or has requested the audience explicitly (`asked`).
-    if audience != asked and (doubt := _doubt(view, parsed.circle, audience)) is not None:
-        reason, advice = doubt
+    # once the user has joined the circle, or has requested the audience explicitly (`requested`).
+    if audience != requested and (risk := _find_audience_risk(view, parsed.circle, audience)) is not None:
+        reason, advice = risk
         warning = f"{reason}; the text is kept private: {advice}"
         return replace(parsed, audience_reason=reason, warnings=(*warnings, warning))
     return replace(
@@ -37,7 +39,7 @@ def with_circle(parsed: ParsedContent, view: PeopleView, asked: str | None) -> P
     )
 
 
-def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
+def _find_audience_risk(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
     """Check whether `audience: NAME` in a note could send the note to people whom the user did not mean.
 
     `stated` is NAME, and `audience` is what it resolves to. Return (reason, advice), or None if it is safe.

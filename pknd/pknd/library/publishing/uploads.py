@@ -10,18 +10,18 @@ from urllib.parse import unquote
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
 
-_STEM_BYTES, _SUFFIX_CHARS = 160, 16
+_MAX_STEM_BYTES, _MAX_SUFFIX_CHARS = 160, 16
 """Length limits for a file name that every file system accepts."""
-_FORBIDDEN = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
-_EMBEDDING = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
-_WORDS_CHARS = 1000
+_FORBIDDEN_CHARS = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
+_EMBED_START = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
+_MAX_ALT_TEXT_CHARS = 1000
 UPLOAD_PREFIX, UPLOAD_ID_BYTES = "pkn-upload-", 16
-_UPLOAD = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
+_UPLOAD_FOLDER = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
 
 
 def is_uploaded(path: Path) -> bool:
     """Tell whether a path is the temporary file of a browser upload."""
-    return _UPLOAD.search(str(path)) is not None
+    return _UPLOAD_FOLDER.search(str(path)) is not None
 
 
 def file_name(link: FoundLink) -> str:
@@ -31,7 +31,7 @@ def file_name(link: FoundLink) -> str:
     return link.target
 
 
-def names_in(text: str) -> set[str]:
+def linked_file_names(text: str) -> set[str]:
     """Collect the file names in a text's links, both as written and percent-decoded."""
     names = {file_name(link) for link in found_links(text)}
     return names | {unquote(name) for name in names}
@@ -42,7 +42,7 @@ def embedded_names(text: str) -> list[str]:
 
     def is_embedded(link: FoundLink) -> bool:
         if link.form is LinkForm.INLINE:
-            return bool(_EMBEDDING.search(text, max(link.at - _WORDS_CHARS, 0), link.at))
+            return bool(_EMBED_START.search(text, max(link.at - _MAX_ALT_TEXT_CHARS, 0), link.at))
         return text.startswith("![[", link.at - 1) or text.startswith("<img", link.at)
 
     return list(dict.fromkeys(file_name(link) for link in found_links(text) if is_embedded(link)))
@@ -50,12 +50,12 @@ def embedded_names(text: str) -> list[str]:
 
 def hidden_names(text: str) -> set[str]:
     """Collect the file names that a text links to only inside its private `<!-- -->` comments."""
-    return names_in(text) - names_in(without_comments(text))
+    return linked_file_names(text) - linked_file_names(without_comments(text))
 
 
-def with_ids(text: str, items: Mapping[str, str]) -> str:
+def replace_names_with_ids(text: str, items: Mapping[str, str]) -> str:
     """Replace the file names in a text's links by `pkn:` links to their items."""
-    parts, at = [], 0
+    parts, position = [], 0
     for link in found_links(text):
         name, begin, end = file_name(link), link.begin, link.end
         if (item := items.get(name) or items.get(unquote(name))) is None:
@@ -65,17 +65,17 @@ def with_ids(text: str, items: Mapping[str, str]) -> str:
             begin, end, address = begin - 2, end + 2, f"[{text[begin:end]}]({address})"
         elif text[begin - 1] == "<":
             begin, end = begin - 1, end + 1
-        parts += [text[at:begin], address]
-        at = end
-    return "".join([*parts, text[at:]])
+        parts += [text[position:begin], address]
+        position = end
+    return "".join([*parts, text[position:]])
 
 
-def embedded(name: str, item: str) -> str:
+def embed_markdown(name: str, item: str) -> str:
     """Write the Markdown that embeds an item under a file name."""
-    words = re.sub(r"[\\\[\]`*<]", r"\\\g<0>", name)
-    return f"![{words}](pkn:{item})"
+    alt_text = re.sub(r"[\\\[\]`*<]", r"\\\g<0>", name)
+    return f"![{alt_text}](pkn:{item})"
 
 
-def name_on_disk(name: str) -> str:
-    safe = PurePosixPath(_FORBIDDEN.sub("_", name).rstrip(". ") or "file")
-    return safe.stem.encode()[:_STEM_BYTES].decode(errors="ignore") + safe.suffix[:_SUFFIX_CHARS]
+def safe_file_name(name: str) -> str:
+    safe = PurePosixPath(_FORBIDDEN_CHARS.sub("_", name).rstrip(". ") or "file")
+    return safe.stem.encode()[:_MAX_STEM_BYTES].decode(errors="ignore") + safe.suffix[:_MAX_SUFFIX_CHARS]

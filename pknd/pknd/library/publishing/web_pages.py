@@ -32,15 +32,15 @@ from pknd.formats.media.facts import Facts, unpacked
 from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.sources.web_pages import plain_text
 
-_LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
+_FETCH_LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
 """Size and time limits of a fetch. A paper as PDF fits, and the user is waiting."""
-_MARKUP_BYTES = 4 * 1024 * 1024
+_MAX_HTML_BYTES = 4 * 1024 * 1024
 """Limit on the HTML that is parsed. Its tree takes some fifty times as much memory."""
-_LINK_OR_MARK = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
+_URL_OR_MARKUP = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
 _PARAGRAPH = re.compile(r"^.{60}", re.MULTILINE)
-_LEAD_CHARS = 400
-_HTML = ("text/html", "application/xhtml+xml")
-_TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
+_PARAGRAPH_SEARCH_CHARS = 400
+_HTML_TYPES = ("text/html", "application/xhtml+xml")
+_ACCEPTED_TYPES = (*_HTML_TYPES, "text/plain", "text/markdown", PDF)
 
 
 @value_class
@@ -54,11 +54,11 @@ class WebPage:
     is_markdown: bool = False
 
     @property
-    def saved(self) -> SavedPage | None:
+    def saved_page(self) -> SavedPage | None:
         return SavedPage(self.text, self.is_markdown) if self.text else None
 
     @property
-    def plain(self) -> str:
+    def plain_text(self) -> str:
         return plain_text(SavedPage(self.text, self.is_markdown))
 
 
@@ -68,41 +68,41 @@ class WebPageFetcher:
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
         self._client = client
         self._media = media
-        self._articles = MediaReader("articles")
+        self._article_reader = MediaReader("articles")
 
     async def fetch(self, url: str) -> WebPage:
         """Fetch a web page and extract its title and text. Raises FetchError if `url` is no web address."""
         host = web_address(url).host or ""
         is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
         try:
-            answer = await self._client.fetch(url, types=_TYPES, limits=_LIMITS)
+            response = await self._client.fetch(url, types=_ACCEPTED_TYPES, limits=_FETCH_LIMITS)
         except FetchError as error:
             problem = "; ".join(filter(None, (error.message, error.hint)))
             return WebPage(problem=problem, is_private=is_private or error.is_private)
-        read, is_markdown = await asyncio.to_thread(self._read, answer)
-        text = clipped(read.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
-        title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
-        lack = None if text else "the page has no readable text"
-        return WebPage(title, text, lack, is_private or answer.is_private, is_markdown)
+        extracted, is_markdown = await asyncio.to_thread(self._extract_text, response)
+        text = clipped(extracted.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
+        title = clipped(" ".join(extracted.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
+        text_problem = None if text else "the page has no readable text"
+        return WebPage(title, text, text_problem, is_private or response.is_private, is_markdown)
 
     def close(self) -> None:
         """End the child process that parses HTML."""
-        self._articles.close()
+        self._article_reader.close()
 
-    def _read(self, answer: Answer) -> tuple[Facts, bool]:
+    def _extract_text(self, response: Answer) -> tuple[Facts, bool]:
         """Extract title and text, and tell whether the text is Markdown."""
-        data = answer.data or b""
-        if answer.media_type == PDF:
+        data = response.data or b""
+        if response.media_type == PDF:
             return self._media.facts(PDF, reader_of(data), len(data)) or Facts(), False
-        source = decode_html(data, answer.charset)
-        if answer.media_type not in _HTML:
+        source = decode_html(data, response.charset)
+        if response.media_type not in _HTML_TYPES:
             return Facts(text=source), False
-        data = source.encode("utf-8", "replace")[:_MARKUP_BYTES]
-        asked = {"do": "article", "size": len(data), "address": answer.address}
-        reply = self._articles.ask(asked, reader_of(data), len(data))
+        data = source.encode("utf-8", "replace")[:_MAX_HTML_BYTES]
+        request = {"do": "article", "size": len(data), "address": response.address}
+        reply = self._article_reader.ask(request, reader_of(data), len(data))
         with suppress(ValueError):
-            if (found := unpacked(reply or b"")).text:
-                return found, True
+            if (article := unpacked(reply or b"")).text:
+                return article, True
         # A list of links has no article, and still has words.
         title, text = title_and_text(source)
         return Facts(title=title or "", text=text), False
@@ -111,30 +111,33 @@ class WebPageFetcher:
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
     """Build a WebPage from the text of an RSS or Atom entry."""
     # Strip the URLs: in a paid feed they contain a secret.
-    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), MAX_PAGE_BYTES).strip())
+    return WebPage(title, clipped(_URL_OR_MARKUP.sub("", markdown), MAX_PAGE_BYTES).strip())
 
 
 def with_web_page(item: Item, text: str) -> Item:
     """Add a preview and the word stems of a web page's `text` to its bookmark, so that search finds it."""
     # Bylines and captions often precede the first paragraph.
-    first = _PARAGRAPH.search(text, 0, _LEAD_CHARS)
+    first_paragraph = _PARAGRAPH.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
     return replace(
         item,
-        excerpt=clipped(excerpt_of(text[first.start() if first else 0 :], item.title), limits.EXCERPT_BYTES),
+        excerpt=clipped(
+            excerpt_of(text[first_paragraph.start() if first_paragraph else 0 :], item.title),
+            limits.EXCERPT_BYTES,
+        ),
         page_sketch=make_sketch(analyse(text, analysed_as(item))),
     )
 
 
-def with_web_page_of(item: Item, before: Item) -> Item:
+def copy_web_page_fields(item: Item, previous: Item) -> Item:
     """Copy the web page's preview and search words from a bookmark's earlier version to its new one."""
-    if before.page_sketch is None or before.url != item.url:
+    if previous.page_sketch is None or previous.url != item.url:
         return item
-    return replace(item, excerpt=before.excerpt, page_sketch=before.page_sketch)
+    return replace(item, excerpt=previous.excerpt, page_sketch=previous.page_sketch)
 
 
 def is_much_shorter(web_page: WebPage, bookmark: Record) -> bool:
     """Tell whether a web page has lost a third of the words that a bookmark saved, as behind a paywall."""
-    before = page_words(bookmark)
-    if before is None or not web_page.text:
+    saved_words = page_words(bookmark)
+    if saved_words is None or not web_page.text:
         return False
-    return 3 * len(analyse(web_page.plain, analysed_as(body_of(bookmark)))) < 2 * before.length
+    return 3 * len(analyse(web_page.plain_text, analysed_as(body_of(bookmark)))) < 2 * saved_words.length

@@ -25,14 +25,14 @@ from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.library.editing.filing import place_items, set_folders
-from pknd.library.editing.moves import no_folder, plan_move
+from pknd.library.editing.filing import place_items, save_folder_settings
+from pknd.library.editing.moves import no_such_folder_error, plan_move
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.folders import Folders
+from pknd.library.reading.item_location import find_embedding_note
 from pknd.library.reading.periods import checked_period
-from pknd.library.reading.recent_changes import Changes, changes_in
-from pknd.library.reading.whereabouts import note_of
+from pknd.library.reading.recent_changes import Changes, list_recent_changes
 from pknd.library.references import find_item
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import audience_label, find_audience
@@ -47,13 +47,13 @@ from pknd.storage.store.records.places import name_order, place_of
 from pknd.storage.store.records.trees import Child, Entry, TreeReader, Used, in_order, used_by
 
 _TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
-_KNOWN_MS = 60_000
+_CACHE_LIFETIME_MS = 60_000
 """Lifetime of cached folder listings. Items can expire without any change of the store."""
 _MAX_CACHED_LISTINGS = 256
 
 
 @value_class
-class Level:
+class FolderListing:
     """Items and subfolders directly in one folder, in display order. `has_more` says the list was cut off."""
 
     path: str
@@ -64,7 +64,7 @@ class Level:
 
     @property
     def entries(self) -> list[Entry]:
-        return [one for one in self.children if isinstance(one, Entry)]
+        return [child for child in self.children if isinstance(child, Entry)]
 
 
 @value_class
@@ -73,7 +73,7 @@ class Branch:
 
     circle: str | None
     author: str | None
-    levels: list[Level]
+    levels: list[FolderListing]
     is_read_only: bool = False
     """The user is a reader in the circle."""
 
@@ -87,7 +87,7 @@ class TeamTree:
     read_only: frozenset[str]
 
 
-_Levels = dict[TreeRequest, Level]
+_ListingCache = dict[TreeRequest, FolderListing]
 
 
 class Collections:
@@ -95,17 +95,17 @@ class Collections:
         self._env = env
         self._publisher = publisher
         self.folders = Folders(env, publisher)
-        self._known: tuple[object, _Levels] = None, {}
-        self._used: tuple[object, Used] = None, Used()
+        self._listing_cache: tuple[object, _ListingCache] = None, {}
+        self._used_lists_cache: tuple[object, Used] = None, Used()
 
-    def stamp(self) -> int:
+    def change_count(self) -> int:
         """Return a counter that grows whenever a folder tree may have changed, to invalidate caches."""
         return self._env.store.changes.count(*_TREE_TOPICS)
 
     def circle_names(self) -> list[str]:
         """List the names of the user's circles (teams), without reading the database."""
         view = self._publisher.people
-        return sorted((audience_label(view, one) for one in view.circles), key=name_order)
+        return sorted((audience_label(view, circle) for circle in view.circles), key=name_order)
 
     def teams(self) -> list[TeamTree]:
         """List the user's circles with their sections, without reading the database.
@@ -114,105 +114,117 @@ class Collections:
         """
         view = self._publisher.people
         names = {circle: audience_label(view, circle) for circle in view.circles if circle not in view.pairs}
-        read_only = frozenset(name for one, name in names.items() if only_reads(view, one))
-        found = [
+        read_only = frozenset(name for circle, name in names.items() if only_reads(view, circle))
+        teams = [
             TeamTree(
                 name,
-                tuple(sorted((names[part.id] for part in view.sections_of(one)), key=name_order)),
+                tuple(sorted((names[section.id] for section in view.sections_of(circle)), key=name_order)),
                 read_only,
             )
-            for one, name in names.items()
-            if followed_team(view.circles[one]) not in names
+            for circle, name in names.items()
+            if followed_team(view.circles[circle]) not in names
         ]
-        return sorted(found, key=lambda one: name_order(one.name))
+        return sorted(teams, key=lambda team: name_order(team.name))
 
-    async def used(self) -> Used:
+    async def used_lists(self) -> Used:
         """Tell which lists the sidebar needs. The answer lasts as long as the cached folders."""
-        known, me = self._known_levels(), self._publisher.people.me
-        if self._used[0] is not known:
-            self._used = known, await self._env.store.read(lambda db: used_by(db, me))
-        return self._used[1]
+        listings, me = self._cached_listings(), self._publisher.people.me
+        if self._used_lists_cache[0] is not listings:
+            self._used_lists_cache = listings, await self._env.store.read(lambda db: used_by(db, me))
+        return self._used_lists_cache[1]
 
-    async def levels(self, requests: Sequence[TreeRequest]) -> list[Level | None]:
+    async def list_folders(self, requests: Sequence[TreeRequest]) -> list[FolderListing | None]:
         """List each requested folder, one level deep. An entry is None if its collection is gone."""
 
-        known = self._known_levels()
+        listings = self._cached_listings()
 
-        def level(db: sqlite3.Connection, request: TreeRequest) -> Level | None:
+        def try_read(db: sqlite3.Connection, request: TreeRequest) -> FolderListing | None:
             try:
-                return self._level(db, known, request)
+                return self._read_listing(db, listings, request)
             except DomainError:
                 return None
 
-        if None not in (cached := [known.get(request) for request in requests]):
+        if None not in (cached := [listings.get(request) for request in requests]):
             return cached
-        return await self._env.store.read(lambda db: [level(db, one) for one in requests])
+        return await self._env.store.read(lambda db: [try_read(db, request) for request in requests])
 
-    async def tree(self, request: TreeRequest, *, is_whole: bool = True) -> Tree:
+    async def tree(self, request: TreeRequest, *, include_circles: bool = True) -> Tree:
         """List the items and subfolders of a folder, down to the requested depth.
 
-        With `is_whole`, the user's own tree includes items they created in circles. The web interface shows
-        those only under the circle.
+        With `include_circles`, the user's own tree includes items they created in circles. The web interface
+        shows those only under the circle.
         """
         top = checked_folder(request.folder)
-        above = len(names_in(top))
+        top_depth = len(names_in(top))
 
         def work(db: sqlite3.Connection) -> Tree:
-            reader = self._reader(db, request, is_whole=is_whole)
+            reader = self._tree_reader(db, request, include_circles=include_circles)
             counts, totals = reader.counts(top), Counter[str]()
             if not counts and top != TOP:
-                raise no_folder(top)
+                raise no_such_folder_error(top)
             for path, count in counts.items():
-                totals.update(dict.fromkeys(trail(path)[above + 1 : above + 1 + request.depth], count))
-            opened = {path for path in counts if len(names_in(path)) < above + request.depth}
+                totals.update(
+                    dict.fromkeys(trail(path)[top_depth + 1 : top_depth + 1 + request.depth], count)
+                )
+            expanded = {path for path in counts if len(names_in(path)) < top_depth + request.depth}
             entries: list[TreeEntry] = []
             folders: list[TreeFolder] = []
 
             def add(path: str) -> None:
-                own = reader.entries(path, limit=request.limit - len(entries)) if path in opened else []
-                below = reader.folders(path) if path in parents else []
-                order = {one.key: at for at, one in enumerate(in_order([*own, *below]))}
-                entries.extend(self._entry(one, path, order[one.key]) for one in own)
-                for one in below:
+                own_entries = (
+                    reader.entries(path, limit=request.limit - len(entries)) if path in expanded else []
+                )
+                subfolders = reader.folders(path) if path in parents else []
+                order = {
+                    child.key: index for index, child in enumerate(in_order([*own_entries, *subfolders]))
+                }
+                entries.extend(self._as_tree_entry(entry, path, order[entry.key]) for entry in own_entries)
+                for folder in subfolders:
                     folders.append(
-                        TreeFolder(one.path, totals[one.path], one.title, order[one.key], one.rank)
+                        TreeFolder(
+                            folder.path, totals[folder.path], folder.title, order[folder.key], folder.rank
+                        )
                     )
-                    add(one.path)
+                    add(folder.path)
 
             parents = {split_path(path)[0] for path in totals}
             add(top)
-            is_cut = sum(counts[path] for path in opened) > len(entries)
-            return Tree(top, tuple(folders), tuple(entries), is_cut)
+            is_truncated = sum(counts[path] for path in expanded) > len(entries)
+            return Tree(top, tuple(folders), tuple(entries), is_truncated)
 
         return await self._env.store.read(work)
 
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
         """List the contents of a folder and of every folder above it."""
         # `skip` is an offset into the contents of the deepest folder.
-        known = self._known_levels()
-        return await self._env.store.read(lambda db: self._branch(db, known, request, skip))
+        listings = self._cached_listings()
+        return await self._env.store.read(lambda db: self._read_branch(db, listings, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
         """List the contents of an item's folder and of every folder above it."""
-        view, known = self._publisher.people, self._known_levels()
+        view, listings = self._publisher.people, self._cached_listings()
 
         def work(db: sqlite3.Connection) -> Branch | None:
-            held = find_item(db, ref)
+            stored = find_item(db, ref)
             # An attachment is shown in the folder of the note that embeds it.
-            record = (note_of(db, held.record.item_id) or held).record
+            record = (find_embedding_note(db, stored.record.item_id) or stored).record
             place = place_of(db, record.item_id)
             folder = TOP if place is None else place.path or TOP
             if record.audience in view.circles:
-                return self._branch(db, known, TreeRequest(record.audience, folder=folder, limit=limit))
+                return self._read_branch(
+                    db, listings, TreeRequest(record.audience, folder=folder, limit=limit)
+                )
             if place is None:
                 return None
-            return self._branch(
-                db, known, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit)
+            return self._read_branch(
+                db, listings, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit)
             )
 
         return await self._env.store.read(work)
 
-    async def changes(self, request: TreeRequest, *, since: int | None, skip: int, limit: int) -> Changes:
+    async def recent_changes(
+        self, request: TreeRequest, *, since: int | None, skip: int, limit: int
+    ) -> Changes:
         """List the recent changes in a circle and its sections, or in a person's collection."""
         view, now = self._publisher.people, self._env.now()
 
@@ -222,8 +234,8 @@ class Collections:
                 collection = view.me if request.author is None else find_person(db, view, request.author)
             else:
                 circle = find_audience(view, request.circle)
-                collection = [circle, *(one.id for one in view.sections_of(circle))]
-            return changes_in(db, view, collection, now=now, since=since, skip=skip, limit=limit)
+                collection = [circle, *(section.id for section in view.sections_of(circle))]
+            return list_recent_changes(db, view, collection, now=now, since=since, skip=skip, limit=limit)
 
         return await self._env.store.read(work)
 
@@ -236,10 +248,10 @@ class Collections:
             def label(audience: str, path: str) -> str:
                 if audience not in circles:
                     return readable_name(split_path(path)[1])
-                return self._reader(db, TreeRequest(audience)).folder(path).label
+                return self._tree_reader(db, TreeRequest(audience)).folder(path).label
 
             return {
-                (audience, path): " / ".join(label(audience, one) for one in trail(path)[1:][-2:])
+                (audience, path): " / ".join(label(audience, folder) for folder in trail(path)[1:][-2:])
                 for audience, path in places
             }
 
@@ -249,58 +261,62 @@ class Collections:
         """Read the title that was set for a folder, if any."""
         path = checked_folder(request.folder)
         return await self._env.store.read(
-            lambda db: setting_of(db, self._reader(db, request).tree, path).title
+            lambda db: setting_of(db, self._tree_reader(db, request).tree, path).title
         )
 
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
         """Move, reorder or retitle an item or a folder. Items that the user may not edit are left behind."""
         store, view, now = self._env.store, self._publisher.people, self._env.now()
         plan = await store.read(lambda db: plan_move(db, view, request, now))
-        notes = [*plan.notes, *await set_folders(store, self._publisher, plan.folders)]
-        left = []
+        notes = [*plan.notes, *await save_folder_settings(store, self._publisher, plan.folders)]
+        unmoved_items = []
         async with aclosing(place_items(store, self._publisher, plan.items)) as steps:
             async for step in steps:
                 if isinstance(step, Progress):
                     yield step
                 else:
-                    left.append(step)
-        moved = set(map(cid_text, plan.moving)).difference(one.id for one in left)
-        yield MoveSummary(plan.to, len(moved), tuple(left), tuple(notes))
+                    unmoved_items.append(step)
+        moved = set(map(cid_text, plan.moved_items)).difference(unmoved.id for unmoved in unmoved_items)
+        yield MoveSummary(plan.destination, len(moved), tuple(unmoved_items), tuple(notes))
 
-    def _entry(self, one: Entry, path: str, order: int) -> TreeEntry:
-        audience = audience_label(self._publisher.people, one.audience or PUBLIC)
+    def _as_tree_entry(self, entry: Entry, path: str, order: int) -> TreeEntry:
+        audience = audience_label(self._publisher.people, entry.audience or PUBLIC)
         return TreeEntry(
-            cid_text(one.item),
-            one.title,
-            one.kind,
+            cid_text(entry.item),
+            entry.title,
+            entry.kind,
             path,
-            one.name,
-            one.time,
-            one.is_front,
+            entry.name,
+            entry.time,
+            entry.is_front,
             audience,
             order,
-            one.rank,
+            entry.rank,
         )
 
-    def _known_levels(self) -> _Levels:
+    def _cached_listings(self) -> _ListingCache:
         """Return the cache of folder listings, after emptying it if it is stale. Every web page uses it."""
-        stamp = self.stamp(), self._env.now() // _KNOWN_MS
-        if stamp != self._known[0] or len(self._known[1]) > _MAX_CACHED_LISTINGS:
-            self._known = stamp, WordDict()
-        return self._known[1]
+        stamp = self.change_count(), self._env.now() // _CACHE_LIFETIME_MS
+        if stamp != self._listing_cache[0] or len(self._listing_cache[1]) > _MAX_CACHED_LISTINGS:
+            self._listing_cache = stamp, WordDict()
+        return self._listing_cache[1]
 
-    def _level(self, db: sqlite3.Connection, known: _Levels, request: TreeRequest, skip: int = 0) -> Level:
-        if not skip and (level := known.get(request)) is not None:
-            return level
-        reader, path, limit = self._reader(db, request), checked_folder(request.folder), request.limit
-        found = reader.children(path, limit=limit + 1, skip=skip)
-        level = Level(path, reader.folder(path).label, found[:limit], len(found) > limit)
-        return level if skip else known.setdefault(request, level)
+    def _read_listing(
+        self, db: sqlite3.Connection, listings: _ListingCache, request: TreeRequest, skip: int = 0
+    ) -> FolderListing:
+        if not skip and (listing := listings.get(request)) is not None:
+            return listing
+        reader, path, limit = self._tree_reader(db, request), checked_folder(request.folder), request.limit
+        children = reader.children(path, limit=limit + 1, skip=skip)
+        listing = FolderListing(path, reader.folder(path).label, children[:limit], len(children) > limit)
+        return listing if skip else listings.setdefault(request, listing)
 
-    def _branch(self, db: sqlite3.Connection, known: _Levels, request: TreeRequest, skip: int = 0) -> Branch:
+    def _read_branch(
+        self, db: sqlite3.Connection, listings: _ListingCache, request: TreeRequest, skip: int = 0
+    ) -> Branch:
         folder = checked_folder(request.folder)
         levels = [
-            self._level(db, known, replace(request, folder=path), skip if path == folder else 0)
+            self._read_listing(db, listings, replace(request, folder=path), skip if path == folder else 0)
             for path in trail(folder)
         ]
         view = self._publisher.people
@@ -308,13 +324,15 @@ class Collections:
         circle = None if audience is None else audience_label(view, audience)
         return Branch(circle, request.author, levels, only_reads(view, audience))
 
-    def _reader(self, db: sqlite3.Connection, request: TreeRequest, *, is_whole: bool = False) -> TreeReader:
+    def _tree_reader(
+        self, db: sqlite3.Connection, request: TreeRequest, *, include_circles: bool = False
+    ) -> TreeReader:
         view = self._publisher.people
         audience = None if request.circle is None else find_audience(view, request.circle)
         owner = None if audience in view.circles else view.me
         if request.author is not None:
             owner = find_person(db, view, request.author)
-        wanted = Filter(
+        record_filter = Filter(
             clean_tags(request.tags),
             None,
             request.kind,
@@ -324,5 +342,7 @@ class Collections:
             dated_from=checked_period(request.dated_from, now),
             dated_until=checked_period(request.dated_until, now),
         )
-        without = view.circles if owner == view.me and audience is None and not is_whole else ()
-        return TreeReader(db, replace(wanted, private=request.private), owner, without)
+        excluded_circles = (
+            view.circles if owner == view.me and audience is None and not include_circles else ()
+        )
+        return TreeReader(db, replace(record_filter, private=request.private), owner, excluded_circles)

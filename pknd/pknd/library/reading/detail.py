@@ -10,15 +10,15 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
-from pknd.library.deleting.plans import is_joint
-from pknd.library.links.connections import Connections, origin_of
-from pknd.library.reading.summaries import Holders, summary_of
-from pknd.library.reading.trash import trasher
-from pknd.library.reading.whereabouts import folder_of, parent_note
-from pknd.library.remarks.comment_pages import comment_page
-from pknd.library.remarks.views import comments_of, ratings_of, shares_of, tags_of
-from pknd.library.versions.history import named, writer_of
-from pknd.library.versions.item_text import held_versions
+from pknd.library.deleting.plans import has_other_authors
+from pknd.library.links.link_cache import LinkCache, describe_origin
+from pknd.library.reading.item_location import folder_of, parent_note
+from pknd.library.reading.summaries import SourceDevices, summary_of
+from pknd.library.reading.trash import who_trashed
+from pknd.library.remarks.comment_pages import read_comment_page
+from pknd.library.remarks.views import describe_comments, describe_shares, describe_tags, summarise_ratings
+from pknd.library.versions.history import identify_commenter, identify_person
+from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
@@ -35,37 +35,39 @@ from pknd.storage.store.sources.web_pages import plain_text, saved_page
 def detail_of(
     db: sqlite3.Connection,
     files: BlockFiles,
-    held: StoredRecord,
+    stored: StoredRecord,
     view: PeopleView,
-    holders: Holders,
-    connections: Connections,
+    holders: SourceDevices,
+    connections: LinkCache,
     *,
     page: int,
     now: int,
 ) -> ItemDetail:
     """Describe an item from local data. `page` selects a page of comments and backlinks. `now` is Unix ms."""
-    record, item = held.record, held.record.body
+    record, item = stored.record, stored.record.body
     if not isinstance(item, model.Item):
         raise TypeError(f"a {record.kind} is not a page or file")
-    summary = summary_of(db, held, view, holders)
+    summary = summary_of(db, stored, view, holders)
     item_state = state_of(db, record.item_id)
-    missing = held_versions(db, [one for one in item_state.heads if one not in item_state.readable_versions])
-    awaited = dict.fromkeys(one.record.author for one in missing)
-    text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
+    unreadable_heads = load_versions(
+        db, [head for head in item_state.heads if head not in item_state.readable_versions]
+    )
+    awaited_authors = dict.fromkeys(version.record.author for version in unreadable_heads)
+    text = read_text(db, files, stored, most=SHOWN_TEXT_BYTES)
     outgoing = connections.outgoing(db, record, text)
     incoming = connections.incoming(db, record.item_id, page or 1)
-    said = remarks_on(db, record.item_id, now=now, comments=False)
-    talk = comment_page(db, held, view, page, now=now)
-    contributors = {author: named(view, author) for author in writers_of(db, record.item_id)}
-    for suggestion in talk.accepted:
-        contributors.setdefault(suggestion.author, writer_of(db, view, suggestion))
+    remarks = remarks_on(db, record.item_id, now=now, comments=False)
+    discussion = read_comment_page(db, stored, view, page, now=now)
+    contributors = {author: identify_person(view, author) for author in writers_of(db, record.item_id)}
+    for suggestion in discussion.accepted:
+        contributors.setdefault(suggestion.author, identify_commenter(db, view, suggestion))
     if item.payload is None or not is_text(item.payload):
-        state = TextState.NONE
+        text_state = TextState.NONE
     elif text is None:
-        state = TextState.UNREACHABLE
+        text_state = TextState.UNREACHABLE
     else:
-        state = TextState.CUT if item.payload.size > SHOWN_TEXT_BYTES else TextState.WHOLE
-    saved = saved_page(db, record)
+        text_state = TextState.CUT if item.payload.size > SHOWN_TEXT_BYTES else TextState.WHOLE
+    web_page = saved_page(db, record)
     return ItemDetail(
         id=summary.id,
         item=summary.item,
@@ -104,17 +106,21 @@ def detail_of(
         links=outgoing.links,
         heads=tuple(map(cid_text, item_state.readable_versions)),
         in_circle=item_state.circle in view.circles,
-        awaited=tuple(Contributor(*named(view, one), own=one == view.me) for one in awaited),
+        awaited=tuple(
+            Contributor(*identify_person(view, author), own=author == view.me) for author in awaited_authors
+        ),
         trashed=item_state.trash.time if item_state.is_trashed else None,
         ended=item_state.ended,
-        trashed_by=trasher(item_state, view),
-        versions=count_versions(db, record.item_id) - (len(item_state.late_versions) if held.shown else 0),
+        trashed_by=who_trashed(item_state, view),
+        versions=count_versions(db, record.item_id) - (len(item_state.late_versions) if stored.shown else 0),
         contributors=tuple(
             Contributor(*name, own=author == view.me) for author, name in contributors.items()
         ),
-        comments=comments_of(db, talk.comments, view, versions=VersionIds(db, record.item_id), files=files),
-        comment_count=talk.count,
-        ratings=ratings_of(said, view),
+        comments=describe_comments(
+            db, discussion.comments, view, versions=VersionIds(db, record.item_id), files=files
+        ),
+        comment_count=discussion.count,
+        ratings=summarise_ratings(remarks, view),
         backlinks=incoming.backlinks,
         backlink_count=incoming.count,
         linked=outgoing.linked,
@@ -122,20 +128,20 @@ def detail_of(
         missing_links=outgoing.missing,
         link=item_link(summary.item),
         text=text,
-        text_state=state,
-        page_text=plain_text(saved) if saved else None,
-        page_markdown=saved.text if saved and saved.is_markdown else None,
+        text_state=text_state,
+        page_text=plain_text(web_page) if web_page else None,
+        page_markdown=web_page.text if web_page and web_page.is_markdown else None,
         feed=summary.feed,
         has_page=has_page(record),
         from_feed=summary.feed is not None and record.kind != "file",
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=incoming.cuttings,
         annexes=incoming.annexes,
-        moved_to=cid_text(new) if (new := new_item_of(db, record.item_id)) else None,
-        earlier=tuple(cid_text(one.record.id) for one in notices_before(db, record.item_id)),
-        joint=item_state.owner == view.me and is_joint(db, view, item_state),
-        cut_from=origin_of(db, item, view),
-        lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,
-        tags_by=tags_of(said.taggings, view),
-        shares=shares_of(said.shares, view),
+        moved_to=cid_text(new_item) if (new_item := new_item_of(db, record.item_id)) else None,
+        earlier=tuple(cid_text(notice.record.id) for notice in notices_before(db, record.item_id)),
+        joint=item_state.owner == view.me and has_other_authors(db, view, item_state),
+        cut_from=describe_origin(db, item, view),
+        lost_original=str(lost) if (lost := lost_original(db, stored.rowid)) is not None else None,
+        tags_by=describe_tags(remarks.taggings, view),
+        shares=describe_shares(remarks.shares, view),
     )

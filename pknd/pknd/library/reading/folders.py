@@ -23,14 +23,14 @@ from pkn_protocol.records.paths import TOP, UNFIT, names_in
 from pkn_protocol.records.places import Placement
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.library.editing.filing import AHEAD, obstacle, set_folders
-from pknd.library.editing.moves import no_folder
-from pknd.library.editing.placing import place_draft
+from pknd.library.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, save_folder_settings
+from pknd.library.editing.moves import no_such_folder_error
+from pknd.library.editing.placing import draft_placement
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.typed_folders import checked_folder
-from pknd.library.reading.shelf import PINS, TEMPLATES
-from pknd.library.reading.trash import batch_folder, in_trash, trasher
+from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
+from pknd.library.reading.trash import trash_condition, trashed_folder_of, who_trashed
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PRIVATE
@@ -45,33 +45,33 @@ from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.rows import parts
 from pknd.storage.store.sources.source_files import sources_of
 
-NAME_CHARS = 100
+MAX_FOLDER_NAME_CHARS = 100
 """A new folder's name must fit into a title, in any script."""
-_AT_ONCE = 100
+_RECORDS_PER_COMMIT = 100
 """Number of records stored in one transaction."""
 _MAX_LISTED_ITEMS = 100
 
 
 class TrashPlan(NamedTuple):
-    """The items that go to the trash with a folder, and those that are `left` in it.
+    """The items that go to the trash with a folder, and those that are `staying` in it.
 
-    The counts are of items that go. `linking` has the titles of other pages that link to them.
+    The counts are of items that go. `linking_titles` has the titles of other pages that link to them.
     """
 
     path: str
-    going: list[ItemState]
-    left: list[UnmovedItem]
-    linking: list[str]
+    to_trash: list[ItemState]
+    staying: list[UnmovedItem]
+    linking_titles: list[str]
     pages: int
     files: int
-    signed: int
-    marked: int
+    with_sign_offs: int
+    pins_and_templates: int
     from_disk: int
     shared: int
 
 
 class TrashedFolder(NamedTuple):
-    """`named` has the ids and titles of the first of its `pages` and `files`."""
+    """`first_items` has the ids and titles of the first of its `pages` and `files`."""
 
     key: str
     circle: str | None
@@ -79,7 +79,7 @@ class TrashedFolder(NamedTuple):
     label: str
     pages: int
     files: int
-    named: list[tuple[str, str]]
+    first_items: list[tuple[str, str]]
     trashed: int
     trashed_by: Contributor | None
 
@@ -91,98 +91,114 @@ class Folders:
         self._env = env
         self._publisher = publisher
 
-    async def make(self, circle: str | None, parent: str, name: str) -> str:
+    async def create(self, circle: str | None, parent: str, name: str) -> str:
         """Make a folder, and return its path."""
-        tree, name, parent = self._writable(circle), " ".join(name.split()), checked_folder(parent)
-        if not name.strip(".") or len(name) > NAME_CHARS:
-            raise DomainError(ErrorCode.BAD_REQUEST, f"a folder needs a name of up to {NAME_CHARS} letters")
+        tree, name, parent = self._writable_tree(circle), " ".join(name.split()), checked_folder(parent)
+        if not name.strip(".") or len(name) > MAX_FOLDER_NAME_CHARS:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, f"a folder needs a name of up to {MAX_FOLDER_NAME_CHARS} letters"
+            )
         path = checked_folder(f"{parent}/{UNFIT.sub('-', name).replace('/', '-')}")
-        for one in await self._env.store.read(lambda db: self._reader(db, tree).folders(parent)):
-            if one.path.casefold() == path.casefold() or one.label.casefold() == name.casefold():
-                message = f"the folder “{one.label}” has this name already"
+        for sibling in await self._env.store.read(lambda db: self._tree_reader(db, tree).folders(parent)):
+            if sibling.path.casefold() == path.casefold() or sibling.label.casefold() == name.casefold():
+                message = f"the folder “{sibling.label}” has this name already"
                 raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
         kind = ItemKind.PAGE if circle else ItemKind.NOTE
-        front = ParsedContent(
+        front_page = ParsedContent(
             kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME
         )
-        await self._publisher.publish([UnsignedVersion(front, tree).with_fields(path=path)])
+        await self._publisher.publish([UnsignedVersion(front_page, tree).with_fields(path=path)])
         # An earlier folder at this path may have left its title.
-        await set_folders(self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")})
+        await save_folder_settings(
+            self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")}
+        )
         return path
 
     async def plan_trash(self, circle: str | None, folder: str) -> TrashPlan:
-        tree, path = self._writable(circle), checked_folder(folder)
+        tree, path = self._writable_tree(circle), checked_folder(folder)
         if path == TOP:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a folder can go into the trash", "open one first")
-        return await self._env.store.read(partial(self._plan, tree=tree, path=path))
+        return await self._env.store.read(partial(self._read_trash_plan, tree=tree, path=path))
 
     def trash(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
         """Carry out a plan. Yield progress, and each further item that stays."""
         batch, depth = self._env.random_bytes(BATCH_BYTES), len(names_in(plan.path))
-        return self._write(
+        return self._write_placements(
             {
-                one.item: Placement(one.heads, below=len(names_in(one.path or TOP)) - depth, batch=batch)
-                for one in plan.going
+                state.item: Placement(
+                    state.heads, below=len(names_in(state.path or TOP)) - depth, batch=batch
+                )
+                for state in plan.to_trash
             }
         )
 
-    async def trashed(self, circle: str | None) -> list[TrashedFolder]:
+    async def list_trashed(self, circle: str | None) -> list[TrashedFolder]:
         """List the folders in a circle's trash, or in any, the latest first."""
         view = self._publisher.people
         audience = None if circle is None else find_circle(view, circle).id
         return await self._env.store.read(
-            lambda db: [self._described(db, key, items) for key, items in self._batches(db, audience).items()]
+            lambda db: [
+                self._describe_trashed(db, key, items)
+                for key, items in self._trashed_batches(db, audience).items()
+            ]
         )
 
     async def find_trashed(self, key: str) -> tuple[TrashedFolder, list[Cid]]:
         """Find a folder that the user may restore, with all its items."""
 
         def work(db: sqlite3.Connection) -> tuple[TrashedFolder, list[Cid]]:
-            if (items := self._batches(db, None).get(key)) is None:
+            if (items := self._trashed_batches(db, None).get(key)) is None:
                 raise DomainError(ErrorCode.NO_SUCH_FOLDER, "this folder is no longer in the trash")
             check_writer(self._publisher.people, state_of(db, items[0]).circle)
-            return self._described(db, key, items), items
+            return self._describe_trashed(db, key, items), items
 
         return await self._env.store.read(work)
 
     def restore(self, items: Iterable[Cid]) -> AsyncGenerator[Progress | UnmovedItem, None]:
-        return self._write(
+        return self._write_placements(
             dict.fromkeys(items, Placement(trash=(), batch=self._env.random_bytes(BATCH_BYTES)))
         )
 
-    async def _write(self, places: Mapping[Cid, Placement]) -> AsyncGenerator[Progress | UnmovedItem, None]:
-        def drafts(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
+    async def _write_placements(
+        self, placements: Mapping[Cid, Placement]
+    ) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        def draft_placements(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
             states = (state_of(db, item) for item in items)
-            return [place_draft(db, one, places[one.item]) for one in states if one.heads]
+            return [draft_placement(db, state, placements[state.item]) for state in states if state.heads]
 
-        def unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
+        def find_unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
             return [
-                _left(one, "it has just changed" if one.trash.heads == places[one.item].trash else AHEAD)
-                for one in (state_of(db, item) for item in items)
-                if one.heads and one.is_trashed != bool(places[one.item].trash)
+                _as_unmoved(
+                    state,
+                    "it has just changed"
+                    if state.trash.heads == placements[state.item].trash
+                    else CLOCK_AHEAD_REASON,
+                )
+                for state in (state_of(db, item) for item in items)
+                if state.heads and state.is_trashed != bool(placements[state.item].trash)
             ]
 
         store, publisher = self._env.store, self._publisher
-        for number, items in enumerate(parts(list(places), _AT_ONCE)):
-            yield Progress(number * _AT_ONCE, len(places))
-            await publisher.commit_plan(partial(drafts, items=items))
-            for one in await store.read(partial(unmoved, items=items)):
-                yield one
+        for number, items in enumerate(parts(list(placements), _RECORDS_PER_COMMIT)):
+            yield Progress(number * _RECORDS_PER_COMMIT, len(placements))
+            await publisher.commit_plan(partial(draft_placements, items=items))
+            for unmoved in await store.read(partial(find_unmoved, items=items)):
+                yield unmoved
 
-    def _plan(self, db: sqlite3.Connection, tree: str, path: str) -> TrashPlan:
-        going, left = dict[Cid, ItemState](), list[UnmovedItem]()
-        for state in (state_of(db, item) for item in self._reader(db, tree).items_below(path)):
+    def _read_trash_plan(self, db: sqlite3.Connection, tree: str, path: str) -> TrashPlan:
+        to_trash, staying = dict[Cid, ItemState](), list[UnmovedItem]()
+        for state in (state_of(db, item) for item in self._tree_reader(db, tree).items_below(path)):
             if state.is_trashed:
                 continue
-            if reason := obstacle(state, self._publisher.people):
-                left.append(_left(state, reason))
+            if reason := reason_not_movable(state, self._publisher.people):
+                staying.append(_as_unmoved(state, reason))
             else:
-                going[state.item] = state
-        if not (going or left):
-            raise no_folder(path)
-        linking: dict[Cid, str] = {}
-        for state in list(going.values()):
-            pages = _linking(db, state.item, going)
+                to_trash[state.item] = state
+        if not (to_trash or staying):
+            raise no_such_folder_error(path)
+        linking_titles: dict[Cid, str] = {}
+        for state in list(to_trash.values()):
+            pages = _linking_page_titles(db, state.item, to_trash)
             # Attached pictures are no part of the tree. One that was added by itself may be shown as well.
             if (
                 pages
@@ -190,71 +206,78 @@ class Folders:
                     "SELECT 1 FROM item_state WHERE item = ? AND picture", (state.item,)
                 ).fetchone()
             ):
-                left.append(_left(going.pop(state.item), f"“{min(pages.values())}” shows it"))
+                staying.append(_as_unmoved(to_trash.pop(state.item), f"“{min(pages.values())}” shows it"))
             else:
-                linking |= pages
+                linking_titles |= pages
         return TrashPlan(
             path,
-            list(going.values()),
-            left,
-            sorted(linking.values()),
-            pages=sum(one.kind != "file" and not is_blank_front(db, one.item) for one in going.values()),
-            files=sum(one.kind == "file" for one in going.values()),
-            signed=sum(bool(sign_offs_on(db, item)) for item in going),
-            marked=sum(
-                any(setting_of(db, tree, f"{mark}/{cid_text(item)}").title for mark in (PINS, TEMPLATES))
-                for item in going
+            list(to_trash.values()),
+            staying,
+            sorted(linking_titles.values()),
+            pages=sum(
+                state.kind != "file" and not is_blank_front(db, state.item) for state in to_trash.values()
             ),
-            from_disk=sum(any(os.path.lexists(one.path) for one in sources_of(db, item)) for item in going),
-            shared=sum(one.circle is None and one.audience != PRIVATE for one in going.values()),
+            files=sum(state.kind == "file" for state in to_trash.values()),
+            with_sign_offs=sum(bool(sign_offs_on(db, item)) for item in to_trash),
+            pins_and_templates=sum(
+                any(
+                    setting_of(db, tree, f"{mark}/{cid_text(item)}").title
+                    for mark in (PINS_FOLDER, TEMPLATES_FOLDER)
+                )
+                for item in to_trash
+            ),
+            from_disk=sum(
+                any(os.path.lexists(source.path) for source in sources_of(db, item)) for item in to_trash
+            ),
+            shared=sum(state.circle is None and state.audience != PRIVATE for state in to_trash.values()),
         )
 
-    def _batches(self, db: sqlite3.Connection, circle: str | None) -> dict[str, list[Cid]]:
-        condition, values = in_trash(self._publisher.people, circle)
+    def _trashed_batches(self, db: sqlite3.Connection, circle: str | None) -> dict[str, list[Cid]]:
+        condition, values = trash_condition(self._publisher.people, circle)
         query = f"SELECT circle, batch, item FROM item_state WHERE {condition} AND batch NOT NULL"  # noqa: S608
-        found: dict[str, list[Cid]] = {}
+        batches: dict[str, list[Cid]] = {}
         for tree, batch, item in db.execute(f"{query} ORDER BY trashed DESC", values):
-            found.setdefault(f"{batch[:BATCH_BYTES].hex()}{tree or ''}", []).append(item)
-        return found
+            batches.setdefault(f"{batch[:BATCH_BYTES].hex()}{tree or ''}", []).append(item)
+        return batches
 
-    def _described(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
+    def _describe_trashed(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
         view, first = self._publisher.people, state_of(db, items[-1])
-        held = [item for item in reversed(items) if not is_blank_front(db, item)]
-        is_file = (
+        contents = [item for item in reversed(items) if not is_blank_front(db, item)]
+        is_file_query = (
             "SELECT kind = 'file' FROM record WHERE rowid = (SELECT record FROM item_state WHERE item = ?)"
         )
-        files = sum(db.execute(is_file, (item,)).fetchone()[0] for item in held)
-        folder = batch_folder(db, first)
+        files = sum(db.execute(is_file_query, (item,)).fetchone()[0] for item in contents)
+        folder = trashed_folder_of(db, first)
         return TrashedFolder(
             key,
             first.circle and audience_label(view, first.circle),
             folder.path,
             folder.label,
-            len(held) - files,
+            len(contents) - files,
             files,
-            [(cid_text(item), state_of(db, item).text_merge.title) for item in held[:_MAX_LISTED_ITEMS]],
+            [(cid_text(item), state_of(db, item).text_merge.title) for item in contents[:_MAX_LISTED_ITEMS]],
             first.trash.time,
-            trasher(first, view),
+            who_trashed(first, view),
         )
 
-    def _writable(self, circle: str | None) -> str:
+    def _writable_tree(self, circle: str | None) -> str:
         tree = OWN_TREE if circle is None else find_circle(self._publisher.people, circle).id
         check_writer(self._publisher.people, tree)
         return tree
 
-    def _reader(self, db: sqlite3.Connection, tree: str) -> TreeReader:
+    def _tree_reader(self, db: sqlite3.Connection, tree: str) -> TreeReader:
         view, now = self._publisher.people, self._env.now()
         if tree == OWN_TREE:
             return TreeReader(db, Filter(now=now), view.me, view.circles)
         return TreeReader(db, Filter(audience=tree, now=now), None)
 
 
-def _left(state: ItemState, reason: str) -> UnmovedItem:
+def _as_unmoved(state: ItemState, reason: str) -> UnmovedItem:
     return UnmovedItem(cid_text(state.item), state.text_merge.title, reason)
 
 
-def _linking(db: sqlite3.Connection, item: Cid, going: Container[Cid]) -> dict[Cid, str]:
+def _linking_page_titles(db: sqlite3.Connection, item: Cid, to_trash: Container[Cid]) -> dict[Cid, str]:
     """Find the titles of the pages that stay and link to an item."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
-    pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in going)
-    return {one.item: one.text_merge.title for one in pages if one.heads and not one.is_attached}
+    pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in to_trash)
+    return {state.item: state.text_merge.title for state in pages if state.heads and not state.is_attached}

@@ -21,25 +21,25 @@ class ReadMarks:
     def __init__(self, store: Store) -> None:
         self._store = store
 
-    async def note(self, item: str, shown: Sequence[str]) -> bool:
+    async def record_reading(self, item: str, shown: Sequence[str]) -> bool:
         """Record that the user reads the versions `shown`. Return True if they last read different ones."""
-        texts = await self._store.read(lambda db: read_texts(db, item))
+        texts = await self._store.read(lambda db: last_read_versions(db, item))
         if texts[:1] == [list(shown)]:
             return False
         try:
-            await self._store.write(lambda db: _put(db, item, [shown, *texts[:1]]), quiet=True)
+            await self._store.write(lambda db: _store_marks(db, item, [shown, *texts[:1]]), quiet=True)
         except (DiskFull, StoreDamaged) as error:
             # Neither must keep the user from reading.
             log.failure("reading.not_noted", error)
         return bool(texts)
 
-    async def before(self, item: str, shown: Sequence[str]) -> tuple[str, ...]:
+    async def previously_read(self, item: str, shown: Sequence[str]) -> tuple[str, ...]:
         """Return the ids of the versions that the user read before the versions `shown`, or () if none."""
-        texts = await self._store.read(lambda db: read_texts(db, item))
-        return next((tuple(one) for one in texts if one != list(shown)), ())
+        texts = await self._store.read(lambda db: last_read_versions(db, item))
+        return next((tuple(version_ids) for version_ids in texts if version_ids != list(shown)), ())
 
 
-def read_texts(db: sqlite3.Connection, item: str) -> list[list[str]]:
+def last_read_versions(db: sqlite3.Connection, item: str) -> list[list[str]]:
     """List the texts of an item that the user last read, the latest first, each as a list of version ids."""
     texts: dict[int, list[str]] = {}
     for age, version in db.execute(
@@ -51,10 +51,14 @@ def read_texts(db: sqlite3.Connection, item: str) -> list[list[str]]:
     return list(texts.values())
 
 
-def _put(db: sqlite3.Connection, item: str, texts: Sequence[Sequence[str]]) -> None:
+def _store_marks(db: sqlite3.Connection, item: str, texts: Sequence[Sequence[str]]) -> None:
     cid = parse_cid(item)
     db.execute("DELETE FROM read_mark WHERE item = ?", (cid,))
     db.executemany(
         "INSERT INTO read_mark SELECT ?, ?, ?, rowid FROM record WHERE id = ?",
-        [(cid, age, at, parse_cid(one)) for age, text in enumerate(texts) for at, one in enumerate(text)],
+        [
+            (cid, age, position, parse_cid(version))
+            for age, version_ids in enumerate(texts)
+            for position, version in enumerate(version_ids)
+        ],
     )

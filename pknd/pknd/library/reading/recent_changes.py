@@ -17,10 +17,10 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
-from pknd.library.contents.document_excerpts import excerpt_here
-from pknd.library.reading.trash import batch_folder
+from pknd.library.contents.document_excerpts import local_excerpt
+from pknd.library.reading.trash import trashed_folder_of
 from pknd.library.remarks.answer_notes import speaker_of
-from pknd.library.versions.history import named
+from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -33,7 +33,7 @@ ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed",
 IMPORTED = "imported"
 _MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
-_FEW = 200
+_MAX_SORTED_ITEMS = 200
 """So many items are sorted sooner than they are found among all records by time."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
@@ -43,16 +43,16 @@ class Change(NamedTuple):
     title: str
     audience: str
     folder: str
-    act: str
+    action: str
     people: tuple[Contributor, ...]
     time: int
     is_moved: bool
     excerpt: str
-    batched: int = 0
+    batch_size: int = 0
     """The number of items, if it stands for a batch. `title` is then that of a trashed folder."""
-    amount: str = ""
+    amount_text: str = ""
     """The pages and files of a batch, in words."""
-    blank_fronts: int = 0
+    blank_front_pages: int = 0
     """So many of its items stand for folders, and are no pages."""
     is_question: bool = False
     speaker: str | None = None
@@ -60,11 +60,11 @@ class Change(NamedTuple):
 
 
 class Changes(NamedTuple):
-    found: list[Change]
+    entries: list[Change]
     has_more: bool
 
 
-def changes_in(
+def list_recent_changes(
     db: sqlite3.Connection,
     view: PeopleView,
     collection: Collection[str] | AuthorId,
@@ -81,61 +81,82 @@ def changes_in(
     """
     values: list[object]
     if isinstance(collection, bytes):
-        without = view.circles if collection == view.me else ()
-        inside, values = f"owner = ? AND folder NOT NULL{outside_of(without)}", [collection, *without]
+        excluded_circles = view.circles if collection == view.me else ()
+        in_collection, values = (
+            f"owner = ? AND folder NOT NULL{outside_of(excluded_circles)}",
+            [collection, *excluded_circles],
+        )
     else:
-        inside, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
+        in_collection, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
     # Nobody's key is empty, so without `since` the user's own changes count too.
-    news = [-1, b""] if since is None else [since, view.me]
-    shown, limits = filter_clauses(Filter(now=now))
+    news_values = [-1, b""] if since is None else [since, view.me]
+    is_visible, visible_values = filter_clauses(Filter(now=now))
     # An edit stays news, even if its folder has been in the trash since.
-    apart = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
+    is_single_item = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
     # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
-    many = f"SELECT 1 FROM item_state WHERE {inside} AND {apart} LIMIT 1 OFFSET {_FEW}"
-    is_by_time = since is None and not isinstance(collection, bytes) and db.execute(many, values).fetchone()
-    by_time = "record INDEXED BY record_listed CROSS JOIN item_state"
-    usual = by_time if is_by_time else "item_state CROSS JOIN record"
+    has_many_query = (
+        f"SELECT 1 FROM item_state WHERE {in_collection} AND {is_single_item} LIMIT 1 "
+        f"OFFSET {_MAX_SORTED_ITEMS}"
+    )
+    is_by_time = (
+        since is None and not isinstance(collection, bytes) and db.execute(has_many_query, values).fetchone()
+    )
+    tables_by_time = "record INDEXED BY record_listed CROSS JOIN item_state"
+    usual_tables = tables_by_time if is_by_time else "item_state CROSS JOIN record"
     columns = "record.item, time, record.rowid AS row"
     is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
-    latest = now + REFUSED_AHEAD_MS
-    texts = " UNION ALL ".join(
+    max_time = now + REFUSED_AHEAD_MS
+    texts_query = " UNION ALL ".join(
         f"SELECT *, 1 AS pages, NULL AS first, NULL AS last FROM (SELECT {columns} FROM {tables}"
-        f" ON record.rowid = item_state.record WHERE {apart} AND {inside} AND received > ?"
-        f" AND (author <> ? OR state NOT NULL) AND {shown} AND {stretch}"
+        f" ON record.rowid = item_state.record WHERE {is_single_item} AND {in_collection} AND received > ?"
+        f" AND (author <> ? OR state NOT NULL) AND {is_visible} AND {time_range}"
         " ORDER BY time DESC, row DESC LIMIT ?)"
-        for tables, stretch in ((usual, "+time <= ?"), (by_time, "time > ?"))
+        for tables, time_range in ((usual_tables, "+time <= ?"), (tables_by_time, "time > ?"))
     )
-    of_texts = (*values, *news, *limits, latest, skip + limit + 1)
+    texts_values = (*values, *news_values, *visible_values, max_time, skip + limit + 1)
     rows = db.execute(
-        f"SELECT item, max(row), pages, first, last FROM ({texts}"
+        f"SELECT item, max(row), pages, first, last FROM ({texts_query}"
         f" UNION ALL SELECT {columns}, 1, NULL, NULL FROM record CROSS JOIN item_state USING (item)"
         f" WHERE kind = '{PLACE}' AND understood AND NOT attached AND batch IS NULL"
-        f" AND {inside} AND {is_news}"
+        f" AND {in_collection} AND {is_news}"
         f" UNION ALL SELECT {columns}, pages, first, last FROM (SELECT max(batch_record) AS latest,"
         " count(*) AS pages, min(folder) AS first, max(folder) AS last FROM item_state"
-        f" WHERE batch NOT NULL AND NOT attached AND {inside} GROUP BY circle, batch)"
-        f" CROSS JOIN record ON record.rowid = latest WHERE {is_news} AND (kind = '{PLACE}' OR {shown}))"
+        f" WHERE batch NOT NULL AND NOT attached AND {in_collection} GROUP BY circle, batch)"
+        f" CROSS JOIN record ON record.rowid = latest WHERE {is_news} AND (kind = '{PLACE}' OR {is_visible}))"
         " GROUP BY item, pages ORDER BY max(iif(time > ?, 0, time)) DESC, max(time) DESC, max(row) DESC"
         " LIMIT ? OFFSET ?",
-        (*of_texts, *of_texts, *values, *news, *values, *news, *limits, latest, limit + 1, skip),
+        (
+            *texts_values,
+            *texts_values,
+            *values,
+            *news_values,
+            *values,
+            *news_values,
+            *visible_values,
+            max_time,
+            limit + 1,
+            skip,
+        ),
     ).fetchall()
-    found = (
-        _change(db, view, state_of(db, item), since, latest)
+    changes = (
+        _last_change(db, view, state_of(db, item), since, max_time)
         if count == 1
-        else _batch(db, view, row, count, posixpath.commonpath([first or TOP, last or TOP]))
+        else _describe_batch(db, view, row, count, posixpath.commonpath([first or TOP, last or TOP]))
         for item, row, count, first, last in rows[:limit]
     )
-    ordered = sorted(filter(None, found), key=lambda change: (change.time > latest, -change.time))
+    ordered = sorted(filter(None, changes), key=lambda change: (change.time > max_time, -change.time))
     return Changes(ordered, len(rows) > limit)
 
 
-def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str) -> Change | None:
+def _describe_batch(
+    db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str
+) -> Change | None:
     """Describe a batch by the last of its records to arrive."""
-    if (held := get_row(db, row)) is None:
+    if (stored := get_row(db, row)) is None:
         return None
-    record, state = held.record, state_of(db, held.record.item_id)
-    act = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
-    fronts, files, listed = db.execute(
+    record, state = stored.record, state_of(db, stored.record.item_id)
+    action = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
+    blank_front_pages, files, listed_files = db.execute(
         f"SELECT count(*) FILTER (WHERE {IS_BLANK_FRONT}), sum(kind = 'file'),"
         " sum(kind = 'file' AND NOT attached)"
         " FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
@@ -144,42 +165,51 @@ def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folde
     ).fetchone()
     return Change(
         cid_text(state.item),
-        batch_folder(db, state).label if state.is_trashed else "",
+        trashed_folder_of(db, state).label if state.is_trashed else "",
         audience_label(view, state.audience or PUBLIC),
         folder,
-        act,
-        (Contributor(*named(view, record.author), own=record.author == view.me),),
+        action,
+        (Contributor(*identify_person(view, record.author), own=record.author == view.me),),
         record.time,
         is_moved=False,
         excerpt="",
-        batched=count,
-        blank_fronts=fronts,
-        amount=pages_and_files(count - fronts - listed, files),
+        batch_size=count,
+        blank_front_pages=blank_front_pages,
+        amount_text=pages_and_files(count - blank_front_pages - listed_files, files),
     )
 
 
-def _change(
-    db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None, latest: int
+def _last_change(
+    db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None, max_time: int
 ) -> Change | None:
     if not state.heads or state.ended:
         return None
     if since is not None:
-        new = [
+        new_records = [
             record
-            for record in _records(db, state.item, latest, "received > ?", since)
+            for record in _latest_records(db, state.item, max_time, "received > ?", since)
             if record.author != view.me
         ]
-        return _told(db, view, state, new, _records(db, state.item, latest, "received <= ?", since, limit=1))
-    records = _records(db, state.item, latest, "received > ?", -1)
+        return _summarise_records(
+            db,
+            view,
+            state,
+            new_records,
+            _latest_records(db, state.item, max_time, "received <= ?", since, limit=1),
+        )
+    records = _latest_records(db, state.item, max_time, "received > ?", -1)
     # A new position within the folder is no change, so the record before it may be the last one.
-    told = (_told(db, view, state, [one], records[at + 1 : at + 2]) for at, one in enumerate(records))
-    return next(filter(None, told), None)
+    changes = (
+        _summarise_records(db, view, state, [record], records[index + 1 : index + 2])
+        for index, record in enumerate(records)
+    )
+    return next(filter(None, changes), None)
 
 
-def _records(
+def _latest_records(
     db: sqlite3.Connection,
     item: Cid,
-    latest: int,
+    max_time: int,
     condition: str,
     value: int,
     limit: int = _MAX_RECORDS_PER_ITEM,
@@ -188,55 +218,61 @@ def _records(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE item = ?"
         f" AND +kind IN ({ITEM_KIND_LIST}, '{PLACE}') AND understood AND {_NOT_BLOCKED} AND {condition}"
         " ORDER BY time > ?, time DESC, id DESC LIMIT ?) ORDER BY time > ?, time DESC, id DESC",
-        (item, value, latest, limit, latest),
+        (item, value, max_time, limit, max_time),
     )
     return [decoded(block) for (block,) in rows]
 
 
-def _told(
-    db: sqlite3.Connection, view: PeopleView, state: ItemState, new: Sequence[Record], old: Sequence[Record]
+def _summarise_records(
+    db: sqlite3.Connection,
+    view: PeopleView,
+    state: ItemState,
+    new_records: Sequence[Record],
+    old_records: Sequence[Record],
 ) -> Change | None:
-    """Summarise an item's `new` records as one change, such as "edited". Return None if nothing changed.
+    """Summarise an item's `new_records` records as one change, such as "edited".
 
-    `old` has the record just before `new`, if any. It tells which folder the item was in.
+    Return None if nothing changed.
+
+    `old_records` has the record just before `new_records`, if any. It tells which folder the item was in.
     """
     folder = state.path or TOP
-    was_in = next(filter(None, map(_folder, old)), folder)
-    moves = [one for one in new if was_in != folder and _folder(one) == folder]
-    edits = [one for one in new if _is_edit(db, one)]
-    trashing = [one for one in new if one.id == state.trash.id]
+    old_folder = next(filter(None, map(_folder_in_record, old_records)), folder)
+    moves = [record for record in new_records if old_folder != folder and _folder_in_record(record) == folder]
+    edits = [record for record in new_records if _is_edit(db, record)]
+    trashing = [record for record in new_records if record.id == state.trash.id]
     if state.is_trashed:
-        act, acts = TRASHED, trashing
-    elif any(one.id == state.item for one in new):
-        act, acts = ADDED, [one for one in new if one.id == state.item]
+        action, action_records = TRASHED, trashing
+    elif any(record.id == state.item for record in new_records):
+        action, action_records = ADDED, [record for record in new_records if record.id == state.item]
     elif edits:
         # A daemon joins two edits by itself, under its user's name.
-        act, acts = EDITED, [one for one in edits if len(one.replaces) < 2] or edits
+        action, action_records = EDITED, [record for record in edits if len(record.replaces) < 2] or edits
     elif trashing and not state.trash.heads:
-        act, acts = RESTORED, trashing
+        action, action_records = RESTORED, trashing
     else:
-        act, acts = MOVED, moves
-    if not acts:
+        action, action_records = MOVED, moves
+    if not action_records:
         return None
-    lead = get(db, state.main_head) if act == ADDED and state.main_head else None
-    people = dict.fromkeys(one.author for one in acts)
+    lead = get(db, state.main_head) if action == ADDED and state.main_head else None
+    people = dict.fromkeys(record.author for record in action_records)
     return Change(
         cid_text(state.item),
         state.text_merge.title,
         audience_label(view, state.audience or PUBLIC),
         folder,
-        act,
-        tuple(Contributor(*named(view, one), own=one == view.me) for one in people),
-        acts[0].time,
+        action,
+        tuple(Contributor(*identify_person(view, author), own=author == view.me) for author in people),
+        action_records[0].time,
         bool(moves),
-        excerpt_here(db, lead) if lead else "",
-        blank_fronts=int(is_blank_front(db, state.item)),
+        local_excerpt(db, lead) if lead else "",
+        blank_front_pages=int(is_blank_front(db, state.item)),
         is_question=state.kind == "question",
         speaker=speaker_of(db, lead.record) if lead else None,
     )
 
 
-def _folder(record: Record) -> str | None:
+def _folder_in_record(record: Record) -> str | None:
     return record.body.path or TOP if isinstance(record.body, Item) else read_placement(record).path
 
 
@@ -244,8 +280,8 @@ def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a record is an edit. Older releases also wrote a version for a move, which is no edit."""
     if not isinstance(new := record.body, Item):
         return False
-    before = get(db, record.replaces[0]) if record.replaces else None
-    old = before and before.record.body
+    previous = get(db, record.replaces[0]) if record.replaces else None
+    old = previous and previous.record.body
     if not isinstance(old, Item) or old.path == new.path:
         return True
     return (old.payload, old.title, old.tags) != (new.payload, new.title, new.tags)

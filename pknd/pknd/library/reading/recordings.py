@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Record
 from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.transcripts import read_transcript
-from pknd.library.links.joined_files import episode_of, is_recording, is_transcript, joined_files
+from pknd.library.links.companion_files import companion_files, episode_of, is_recording, is_transcript
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -30,39 +30,44 @@ class Playable(NamedTuple):
 
 
 def with_recordings(
-    db: sqlite3.Connection, files: BlockFiles, detail: ItemDetail, held: StoredRecord
+    db: sqlite3.Connection, files: BlockFiles, detail: ItemDetail, stored: StoredRecord
 ) -> ItemDetail:
     """Add the recordings, transcripts and spoken words of an item's page."""
-    joined = joined_files(db, held)
-    transcripts = [one for one in joined if is_transcript(one)]
+    related_files = companion_files(db, stored)
+    transcripts = [file for file in related_files if is_transcript(file)]
     spoken = read_transcript(detail.text or "", detail.media_type or "")
-    for one in transcripts[:1] if detail.media_type == "text/plain" else transcripts:
-        spoken = read_transcript(read_text(db, files, one, most=ANALYSED_TEXT_BYTES) or "", "text/plain")
+    for transcript in transcripts[:1] if detail.media_type == "text/plain" else transcripts:
+        spoken = read_transcript(
+            read_text(db, files, transcript, most=ANALYSED_TEXT_BYTES) or "", "text/plain"
+        )
         if spoken:
             break
-    if not (joined or spoken or detail.enclosures):
+    if not (related_files or spoken or detail.enclosures):
         return detail
-    entry = episode_of(db, held)
+    feed_entry = episode_of(db, stored)
     return replace(
         detail,
-        spoken=tuple(TimedParagraph(*one) for one in spoken.paragraphs) if spoken else (),
-        recordings=tuple(_recording(one.record) for one in joined if is_recording(one)),
+        spoken=tuple(TimedParagraph(*paragraph) for paragraph in spoken.paragraphs) if spoken else (),
+        recordings=tuple(_describe_recording(file.record) for file in related_files if is_recording(file)),
         transcripts=tuple(
-            Reference(cid_text(one.record.item_id), body_of(one.record).name or "") for one in transcripts
+            Reference(cid_text(transcript.record.item_id), body_of(transcript.record).name or "")
+            for transcript in transcripts
         ),
-        episode=None if entry is None else cid_text(entry.item_id),
-        offers_transcript=not transcripts and bool(transcript_addresses(db, held.record.item_id)),
+        episode=None if feed_entry is None else cid_text(feed_entry.item_id),
+        offers_transcript=not transcripts and bool(transcript_addresses(db, stored.record.item_id)),
     )
 
 
-def _recording(record: Record) -> Recording:
+def _describe_recording(record: Record) -> Recording:
     item = body_of(record)
     media_type = item.payload.type if item.payload else ""
     return Recording(cid_text(record.id), cid_text(record.item_id), item.name or item.title, media_type)
 
 
-def playables(db: sqlite3.Connection, items: Iterable[str]) -> dict[str, Playable]:
-    found = ((item, current_version(db, parse_cid(item))) for item in items)
+def find_playables(db: sqlite3.Connection, items: Iterable[str]) -> dict[str, Playable]:
+    versions = ((item, current_version(db, parse_cid(item))) for item in items)
     return {
-        item: Playable(is_complete(db, one.rowid), body_of(one.record).duration) for item, one in found if one
+        item: Playable(is_complete(db, version.rowid), body_of(version.record).duration)
+        for item, version in versions
+        if version
     }

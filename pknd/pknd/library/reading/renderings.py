@@ -20,11 +20,11 @@ from pknd.library.links.tables import current_items
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull, StoreDamaged
 
-_SHARE = 40
+_DATABASE_SIZE_DIVISOR = 40
 """The texts take at most this part of the database: about 150 pages of a wiki of 1,000."""
 _MIN_CACHE_BYTES, _MAX_CACHE_BYTES = 256 * 1024, 16 * 1024 * 1024
-_ROW_BYTES = 250
-_RENEWAL_MS = 3 * 24 * 3_600_000
+_SOURCE_ROW_BYTES = 250
+_TOUCH_INTERVAL_MS = 3 * 24 * 3_600_000
 """A use is noted only after this time, so that most views write nothing."""
 
 
@@ -37,35 +37,35 @@ class Rendering:
     embedded: dict[str, bytes]
 
 
-class Renderings:
+class RenderingCache:
     """The latest rendering of each item. The least recently used ones go first."""
 
     def __init__(self, env: Environment) -> None:
         self._env = env
 
-    async def find(self, item: str, inputs: bytes) -> Rendering | None:
+    async def find(self, item: str, inputs_digest: bytes) -> Rendering | None:
         cid, now = parse_cid(item), self._env.now()
 
         def read(db: sqlite3.Connection) -> tuple[Rendering | None, int]:
             query = "SELECT body, used FROM rendering WHERE item = ? AND inputs = ?"
-            for body, used in db.execute(query, (cid, inputs)).fetchall():
+            for body, last_used in db.execute(query, (cid, inputs_digest)).fetchall():
                 try:
-                    return Rendering(*cbor2.loads(zlib.decompress(body))), used
+                    return Rendering(*cbor2.loads(zlib.decompress(body))), last_used
                 except zlib.error as error:
                     log.failure("rendering.damaged", error)
             return None, now
 
-        found, used = await self._env.store.read(read)
-        if abs(now - used) > _RENEWAL_MS:
+        rendering, last_used = await self._env.store.read(read)
+        if abs(now - last_used) > _TOUCH_INTERVAL_MS:
             await self._write(
                 lambda db: db.execute("UPDATE rendering SET used = ? WHERE item = ?", (now, cid)).close()
             )
-        return found
+        return rendering
 
-    async def keep(
+    async def put(
         self,
-        inputs: bytes,
-        made: Rendering,
+        inputs_digest: bytes,
+        rendering: Rendering,
         item: ItemDetail,
         embedded: Sequence[ItemDetail],
         quoted: Collection[Linked],
@@ -75,14 +75,16 @@ class Renderings:
 
         def write(db: sqlite3.Connection) -> None:
             db.execute("DELETE FROM rendering WHERE item = ?", (cid,))
-            body = zlib.compress(cbor2.dumps([made.html, made.contents, made.embedded]))
-            sources = _sources(db, [item, *embedded], quoted)
-            room, size = _room(db), len(body) + _ROW_BYTES * len(sources)
-            if not sources or size > room:
+            body = zlib.compress(cbor2.dumps([rendering.html, rendering.contents, rendering.embedded]))
+            sources = _source_items(db, [item, *embedded], quoted)
+            capacity, size = _cache_capacity(db), len(body) + _SOURCE_ROW_BYTES * len(sources)
+            if not sources or size > capacity:
                 return
-            _shrink(db, room - size)
-            db.execute("INSERT INTO rendering VALUES (?, ?, ?, ?, ?)", (cid, inputs, now, size, body))
-            db.executemany("INSERT INTO rendering_source VALUES (?, ?)", [(one, cid) for one in sources])
+            _evict_down_to(db, capacity - size)
+            db.execute("INSERT INTO rendering VALUES (?, ?, ?, ?, ?)", (cid, inputs_digest, now, size, body))
+            db.executemany(
+                "INSERT INTO rendering_source VALUES (?, ?)", [(source, cid) for source in sources]
+            )
 
         await self._write(write)
 
@@ -94,7 +96,9 @@ class Renderings:
             log.failure("rendering.not_kept", error)
 
 
-def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail], quoted: Collection[Linked]) -> set[bytes]:
+def _source_items(
+    db: sqlite3.Connection, texts: Sequence[ItemDetail], quoted: Collection[Linked]
+) -> set[bytes]:
     """List the items whose words may stand in some texts, or nothing if any was erased meanwhile."""
     query = (
         "SELECT 1 FROM record LEFT JOIN payload ON payload.record = record.rowid"
@@ -103,21 +107,21 @@ def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail], quoted: Collec
     versions = {version for text in texts for version in (text.id, *text.shown)}
     if not all(db.execute(query, (parse_cid(version),)).fetchone() for version in versions):
         return set()
-    titles = {(parse_cid(one.id), one.title) for one in quoted}
+    titles = {(parse_cid(linked.id), linked.title) for linked in quoted}
     current = current_items(db, {cid for cid, _ in titles})
     if any(cid not in current or current[cid].title != title for cid, title in titles):
         return set()
     return {*current, *(parse_cid(text.item) for text in texts)}
 
 
-def _room(db: sqlite3.Connection) -> int:
+def _cache_capacity(db: sqlite3.Connection) -> int:
     [(size,)] = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
-    return min(max(int(size) // _SHARE, _MIN_CACHE_BYTES), _MAX_CACHE_BYTES)
+    return min(max(int(size) // _DATABASE_SIZE_DIVISOR, _MIN_CACHE_BYTES), _MAX_CACHE_BYTES)
 
 
-def _shrink(db: sqlite3.Connection, most: int) -> None:
+def _evict_down_to(db: sqlite3.Connection, max_bytes: int) -> None:
     [(total,)] = db.execute("SELECT total(size) FROM rendering")
-    while total > most:
+    while total > max_bytes:
         [(row, size)] = db.execute("SELECT rowid, size FROM rendering ORDER BY used LIMIT 1")
         db.execute("DELETE FROM rendering WHERE rowid = ?", (row,))
         total -= size

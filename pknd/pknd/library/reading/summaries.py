@@ -13,8 +13,8 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import shown_excerpt
-from pknd.library.contents.document_excerpts import excerpt_here
-from pknd.library.links.joined_files import episode_of
+from pknd.library.contents.document_excerpts import local_excerpt
+from pknd.library.links.companion_files import episode_of
 from pknd.library.remarks.answer_notes import speaker_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
@@ -29,31 +29,33 @@ from pknd.storage.store.sources.feeds import feed_title
 
 
 @value_class
-class Holders:
+class SourceDevices:
     """Ids of the devices from which an item's content may be fetched."""
 
     own: str  # This device.
     online: dict[AuthorId, tuple[str, ...]]  # The connected devices of each person.
 
-    def of(self, author: AuthorId, *, have: bool) -> tuple[str, ...]:
-        return ((self.own,) if have else ()) + self.online.get(author, ())
+    def for_author(self, author: AuthorId, *, is_stored: bool) -> tuple[str, ...]:
+        return ((self.own,) if is_stored else ()) + self.online.get(author, ())
 
 
-def online_holders(network: Network, me: DeviceId) -> Holders:
+def online_source_devices(network: Network, me: DeviceId) -> SourceDevices:
     """Collect the ids of the connected devices by owner, to tell whose items can be fetched now."""
     online: dict[AuthorId, tuple[str, ...]] = {}
-    for device, link in network.connections.items():
-        online[link.peer.author] = (*online.get(link.peer.author, ()), device.hex())
-    return Holders(me.hex(), online)
+    for device, connection in network.connections.items():
+        online[connection.peer.author] = (*online.get(connection.peer.author, ()), device.hex())
+    return SourceDevices(me.hex(), online)
 
 
-def summary_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, holders: Holders) -> ItemSummary:
+def summary_of(
+    db: sqlite3.Connection, stored: StoredRecord, view: PeopleView, holders: SourceDevices
+) -> ItemSummary:
     """Summarise one version of an item for a list or a search result."""
-    record, item = held.record, held.record.body
+    record, item = stored.record, stored.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
-    name, claimed = view.name(record.author)
-    have = item.payload is None or is_complete(db, held.rowid)
+    name, is_claimed = view.name(record.author)
+    is_stored = item.payload is None or is_complete(db, stored.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
     wording = state.text_merge if state.is_current(record.id) else wording_of(record)
     copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
@@ -66,25 +68,25 @@ def summary_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, hol
         title=wording.title,
         author=did_key(record.author),
         author_name=name,
-        author_claimed=claimed,
+        author_claimed=is_claimed,
         trust=view.trust(record.author),
         distance=view.distance(record.author, record.audience),
         time=record.time,
         tags=wording.tags,
-        excerpt=shown_excerpt(excerpt_here(db, held), None if item.payload is None else item.payload.type),
+        excerpt=shown_excerpt(local_excerpt(db, stored), None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         lang=item.lang,
         media_type=None if item.payload is None else item.payload.type,
         size=0 if item.payload is None else item.payload.size,
-        have_payload=have,
-        sources=holders.of(record.author, have=have),
+        have_payload=is_stored,
+        sources=holders.for_author(record.author, is_stored=is_stored),
         dated=record.dated,
-        feed=feed_title(db, episode_of(db, held) or record) if record.author == view.me else None,
+        feed=feed_title(db, episode_of(db, stored) or record) if record.author == view.me else None,
         has_page=has_page(record),
         speaker=speaker_of(db, record),
         verified=True,
         doubted=record.author in view.doubted,
-        verdicts=verdicts_on(db, held, view),
+        verdicts=verdicts_on(db, stored, view),
         begun_by=_first_writer(state.owner, record, view),
         author_left=record.author in view.former_members(record.audience or PUBLIC),
         colleague=view.steps.get(record.author) == 1 and record.author not in view.trusted,
@@ -104,6 +106,6 @@ def _first_writer(owner: AuthorId | None, record: Record, view: PeopleView) -> C
     return Contributor(did_key(owner), *view.name(owner), own=owner == view.me)
 
 
-def fields_of(summary: ItemSummary) -> dict[str, Any]:
+def summary_fields(summary: ItemSummary) -> dict[str, Any]:
     """Return a summary's fields as a dict, to copy them into a larger reply."""
     return {name: getattr(summary, name) for name in ItemSummary.__slots__}

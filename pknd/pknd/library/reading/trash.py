@@ -10,8 +10,8 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import read_placement
-from pknd.library.reading.summaries import Holders, summary_of
-from pknd.library.versions.history import named
+from pknd.library.reading.summaries import SourceDevices, summary_of
+from pknd.library.versions.history import identify_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
@@ -20,12 +20,12 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import AFTER_FRONTS, Folder
 
 
-def trasher(state: ItemState, view: PeopleView) -> Contributor | None:
+def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
     person = state.trash.author if state.is_trashed else None
-    return None if person is None else Contributor(*named(view, person), own=person == view.me)
+    return None if person is None else Contributor(*identify_person(view, person), own=person == view.me)
 
 
-def in_trash(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
+def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
     """Make the condition on `item_state` for a circle's trash, or for all with the user's own."""
     if circle is not None:
         return "trashed IS NOT NULL AND circle = ?", [circle]
@@ -33,17 +33,17 @@ def in_trash(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
     return f"trashed IS NOT NULL AND coalesce(circle, owner) IN ({','.join('?' * len(trees))})", trees
 
 
-def batch_folder(db: sqlite3.Connection, state: ItemState) -> Folder:
+def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
     """Find the folder with which an item went to the trash. Its front page is there too."""
-    held, above = get(db, Cid(state.trash.id)), trail(state.path or TOP)
-    below = (read_placement(held.record).below if held else 0) or 0
-    path = above[max(len(above) - 1 - below, 0)]
-    fronts = db.execute(
+    trash_record, ancestors = get(db, Cid(state.trash.id)), trail(state.path or TOP)
+    depth = (read_placement(trash_record.record).below if trash_record else 0) or 0
+    path = ancestors[max(len(ancestors) - 1 - depth, 0)]
+    front_titles = db.execute(
         "SELECT title FROM item_state WHERE circle IS ? AND folder = ? AND position < ?"
         " AND batch = (SELECT batch FROM item_state WHERE item = ?) ORDER BY position",
         (state.circle, folder_key(path), AFTER_FRONTS, state.item),
     )
-    title = next((title for (title,) in fronts if title.casefold() not in FRONT_NAMES), "")
+    title = next((title for (title,) in front_titles if title.casefold() not in FRONT_NAMES), "")
     return Folder(path, setting_of(db, state.circle or OWN_TREE, path).title or title)
 
 
@@ -51,14 +51,14 @@ def list_trash(
     db: sqlite3.Connection,
     circle: str | None,
     view: PeopleView,
-    holders: Holders,
+    holders: SourceDevices,
     *,
     limit: int,
     before: tuple[int, int] | None,
     with_folders: bool,
 ) -> ItemList:
     """List the trashed items, the latest first. `before` is the previous page's cursor."""
-    condition, values = in_trash(view, circle)
+    condition, values = trash_condition(view, circle)
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
         f" WHERE {condition} AND (? OR batch IS NULL)"
@@ -66,9 +66,9 @@ def list_trash(
         (*values, with_folders, *(before or (2**62, 0)), limit + 1),
     ).fetchall()
     items, cursor = [], None
-    for held in map(held_of_row, rows[:limit]):
-        state = state_of(db, held.record.item_id)
-        summary = summary_of(db, held, view, holders)
-        items.append(replace(summary, trashed=state.trash.time, trashed_by=trasher(state, view)))
-        cursor = f"{state.trash.time}.{held.rowid}"
+    for stored in map(held_of_row, rows[:limit]):
+        state = state_of(db, stored.record.item_id)
+        summary = summary_of(db, stored, view, holders)
+        items.append(replace(summary, trashed=state.trash.time, trashed_by=who_trashed(state, view)))
+        cursor = f"{state.trash.time}.{stored.rowid}"
     return ItemList(tuple(items), cursor if rows[limit:] else None)

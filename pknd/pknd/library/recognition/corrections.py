@@ -13,19 +13,19 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.recognised import MAX_PARAGRAPH_BYTES, Paragraph, collapse_whitespace
 from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.base.errors import DomainError
-from pknd.library.links.joined_files import is_transcript, joined_files
-from pknd.library.publishing.gate import UnsignedRecord, retraction_draft, word_drafts
-from pknd.library.publishing.preconditions import replanning, same_heads, same_remarks
+from pknd.library.links.companion_files import companion_files, is_transcript
+from pknd.library.publishing.gate import UnsignedRecord, recognised_word_drafts, retraction_draft
+from pknd.library.publishing.preconditions import retry_on_conflict, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_with_state
-from pknd.library.remarks.service import check_secret
+from pknd.library.remarks.service import check_no_secret
 from pknd.library.versions.editors import may_correct
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
-_LETTER = rf"[^\W{UNSPACED_RANGES}]"
+_WORD_CHAR = rf"[^\W{UNSPACED_RANGES}]"
 """A sign that continues a word."""
 
 
@@ -38,57 +38,60 @@ class Corrections:
         wrong, right = collapse_whitespace(request.wrong), collapse_whitespace(request.right)
         if not wrong:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
-        await asyncio.to_thread(check_secret, right, PUBLIC)
-        edges = (f"(?<!{_LETTER})", wrong[0]), (f"(?!{_LETTER})", wrong[-1])
-        before, after = (edge if re.match(_LETTER, char) else "" for edge, char in edges)
+        await asyncio.to_thread(check_no_secret, right, PUBLIC)
+        edges = (f"(?<!{_WORD_CHAR})", wrong[0]), (f"(?!{_WORD_CHAR})", wrong[-1])
+        before, after = (edge if re.match(_WORD_CHAR, char) else "" for edge, char in edges)
         pattern = re.compile(before + re.escape(wrong) + after, re.IGNORECASE)
 
-        async def act() -> Corrected:
-            done, drafts = await self._store.read(lambda db: self._plan(db, ref, pattern, right))
+        async def attempt() -> Corrected:
+            result, drafts = await self._store.read(lambda db: self._plan_correction(db, ref, pattern, right))
             await self._publisher.commit(drafts)
             await self._store.erase_traces()
-            return done
+            return result
 
-        return await replanning(act)
+        return await retry_on_conflict(attempt)
 
-    def _plan(
+    def _plan_correction(
         self, db: sqlite3.Connection, ref: str, wrong: re.Pattern[str], right: str
     ) -> tuple[Corrected, list[UnsignedRecord]]:
-        (held, state), view = find_with_state(db, ref), self._publisher.people
-        if not (words := stored_words(db, held.record)).parts:
-            has_transcript = any(map(is_transcript, joined_files(db, held)))
+        (stored, state), view = find_with_state(db, ref), self._publisher.people
+        if not (words := stored_words(db, stored.record)).parts:
+            has_transcript = any(map(is_transcript, companion_files(db, stored)))
             hint = "edit the transcript instead" if has_transcript else "name a file that has some"
             raise DomainError(ErrorCode.CONFLICT, "it has no recognised words", hint)
         if not may_correct(state, view):
             raise DomainError(
                 ErrorCode.NOT_YOURS, "only its author, or a writer of its team, can correct its words"
             )
-        places = {part: sum(len(wrong.findall(one.text)) for one in part.paragraphs) for part in words.parts}
-        if not (ids := {part.id for part, count in places.items() if count and part.id}):
+        match_counts = {
+            part: sum(len(wrong.findall(paragraph.text)) for paragraph in part.paragraphs)
+            for part in words.parts
+        }
+        if not (ids := {part.id for part, count in match_counts.items() if count and part.id}):
             raise DomainError(
                 ErrorCode.CONFLICT,
                 "these words were not recognised in it",
                 "type them as its text shows them",
             )
 
-        def corrected(paragraph: Paragraph) -> Paragraph:
+        def correct_paragraph(paragraph: Paragraph) -> Paragraph:
             text = collapse_whitespace(wrong.sub(lambda _: right, paragraph.text))
             if len(text.encode()) > MAX_PARAGRAPH_BYTES:
                 raise DomainError(ErrorCode.TOO_LARGE, "a paragraph would get too long", "use fewer words")
             return paragraph._replace(text=text)
 
         parts = [
-            replace(part, paragraphs=tuple(map(corrected, part.paragraphs)), edits=part.edits + 1)
+            replace(part, paragraphs=tuple(map(correct_paragraph, part.paragraphs)), edits=part.edits + 1)
             for part in words.parts
             if part.id in ids
         ]
-        drafts = word_drafts(held.record, parts, same_heads(state), same_remarks(db, state.item))
+        drafts = recognised_word_drafts(stored.record, parts, same_heads(state), same_remarks(db, state.item))
         # The words may be ones that the user wants gone, and earlier releases would show both wordings.
         ids |= {
             part.id
             for part in words.replaced_parts
             if part.id and any(wrong.search(text) for _, text in part.paragraphs)
         }
-        own = [cid for cid in ids if (part := get(db, cid)) and part.record.author == view.me]
-        drafts += [retraction_draft(state.audience, cid) for cid in own]
-        return Corrected(cid_text(state.item), sum(places.values())), drafts
+        own_ids = [cid for cid in ids if (part := get(db, cid)) and part.record.author == view.me]
+        drafts += [retraction_draft(state.audience, cid) for cid in own_ids]
+        return Corrected(cid_text(state.item), sum(match_counts.values())), drafts

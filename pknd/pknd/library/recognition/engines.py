@@ -17,7 +17,7 @@ from pknd.formats.recognition.programs import Runner
 from pknd.formats.recognition.scans import Tesseract
 from pknd.formats.recognition.speech import PUBLISHED, Whisper, find_ffmpeg
 from pknd.formats.recognition.steps import Step
-from pknd.library.contents.parts import part_reader
+from pknd.library.contents.parts import make_range_reader
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.store import Store
@@ -27,7 +27,7 @@ _MIN_LANGUAGE_TEXTS, _MIN_LANGUAGE_SHARE, _MAX_LANGUAGES = 3, 0.1, 3
 """Limits for a language of the user's texts. Each further one makes tesseract slower."""
 
 
-class Engines:
+class RecognitionEngines:
     def __init__(self, store: Store, config: Callable[[], Config]) -> None:
         self._store, self._config = store, config
         self._thread = background_threads(1, "pkn-recognise")
@@ -37,13 +37,15 @@ class Engines:
         self._whisper: Whisper | None = None
         self.download: Download | None = None
 
-    async def steps(
+    async def recognise(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
     ) -> AsyncGenerator[Step, None]:
-        """Recognise a content between two positions. Raises as the engines and `part_reader` do."""
+        """Recognise a content between two positions. Raises as the engines and `make_range_reader` do."""
         if kind == SPEECH and self._whisper is None:
-            self._whisper = Whisper(self._runner, await self._in_thread(find_ffmpeg), await self._model())
-        steps = self._steps(kind, payload, start, stop)
+            self._whisper = Whisper(
+                self._runner, await self._in_thread(find_ffmpeg), await self._fetch_speech_model()
+            )
+        steps = self._recognise_blocking(kind, payload, start, stop)
         try:
             while (step := await self._in_thread(lambda: next(steps, None))) is not None:
                 yield step
@@ -53,14 +55,14 @@ class Engines:
 
     async def close(self) -> None:
         self._runner.close()
-        workers = [one.worker for one in (self._whisper, self.download) if one is not None]
+        workers = [component.worker for component in (self._whisper, self.download) if component is not None]
         for close in (self._reader.close, *(worker.close for worker in workers), self._thread.shutdown):
             await asyncio.to_thread(close)
 
-    def _steps(
+    def _recognise_blocking(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
     ) -> Generator[Step, None, None]:
-        read, size = part_reader(self._store, payload), payload.size
+        read, size = make_range_reader(self._store, payload), payload.size
         if kind == SCAN:
             yield from (self._tesseract or self._find_tesseract()).steps(
                 payload.type, read, size, start, stop
@@ -74,22 +76,22 @@ class Engines:
         return await self._in_thread(self._find_tesseract)
 
     def _find_tesseract(self) -> Tesseract:
-        languages = self._config().scan_languages or self._store.read_now(self._languages)
+        languages = self._config().scan_languages or self._store.read_now(self._choose_languages)
         self._tesseract = Tesseract(self._runner, self._reader, languages)
         return self._tesseract
 
-    def _languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
+    def _choose_languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
         """List the setting `lang`, and the languages of many texts on this machine."""
         totals = language_totals(db)
         min_length = _MIN_LANGUAGE_SHARE * sum(length for _, _, length in totals)
-        common = [
+        common_languages = [
             lang
-            for lang, texts, length in totals
-            if lang and texts >= _MIN_LANGUAGE_TEXTS and length >= min_length
+            for lang, text_count, length in totals
+            if lang and text_count >= _MIN_LANGUAGE_TEXTS and length >= min_length
         ]
-        return tuple(dict.fromkeys((self._config().lang, *common)))[:_MAX_LANGUAGES]
+        return tuple(dict.fromkeys((self._config().lang, *common_languages)))[:_MAX_LANGUAGES]
 
-    async def _model(self) -> Path:
+    async def _fetch_speech_model(self) -> Path:
         config = self._config()
         if (model := PUBLISHED.get(config.speech_model)) is None:
             return Path(config.speech_model)

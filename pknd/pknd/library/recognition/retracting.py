@@ -25,7 +25,7 @@ async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
             await store.pause.wait()
             try:
                 await publisher.commit(
-                    [retraction_draft(audience, cid, in_transaction=partial(_forget, part=cid))]
+                    [retraction_draft(audience, cid, in_transaction=partial(_forget_dropped_part, part=cid))]
                 )
             except DomainError as error:
                 # A section may wait for a removal. The next turn tries again.
@@ -33,5 +33,5 @@ async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
         await changed.wait()
 
 
-def _forget(db: sqlite3.Connection, part: Cid) -> None:
+def _forget_dropped_part(db: sqlite3.Connection, part: Cid) -> None:
     db.execute("DELETE FROM dropped_part WHERE id = ?", (part,))

@@ -27,7 +27,7 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.library.contents.reader import ContentReader
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.recognition.again import TeamErasures, refusal_of
+from pknd.library.recognition.repeat_rules import TeamErasures, repeat_refusal_reason
 from pknd.library.references import find_item
 from pknd.social.circles.read_only import only_reads
 from pknd.storage.config.file import ConfigFile
@@ -38,84 +38,89 @@ from pknd.storage.store.records.lookup import get, get_row
 from pknd.storage.store.records.recognised import stored_words
 
 if TYPE_CHECKING:
-    from pknd.library.recognition.session import Session
+    from pknd.library.recognition.session import RecognitionSession
 
-_SETTINGS = attrgetter("recognise", "speech_model", "scan_languages", "lang", "proxy")
+_RECOGNITION_SETTINGS = attrgetter("recognise", "speech_model", "scan_languages", "lang", "proxy")
 _MAX_LISTED_FILES = 10
-_CORRECTED = "the pages or minutes around corrections stay as they are in {titles}"
-_UNSURE = (
+_CORRECTIONS_NOTICE = "the pages or minutes around corrections stay as they are in {titles}"
+_ERASURE_WARNING = (
     "an admin has erased words or comments in a team, and {files} may be older than that: {titles}."
     " A new reading can find erased words there, and then all readers find them by search"
 )
-_MAY_BE_WORSE = "{lack}, so a new reading may replace right words by wrong ones in {titles}"
+_MISSING_PACK_WARNING = "{lack}, so a new reading may replace right words by wrong ones in {titles}"
 
 
-class Recognition:
+class RecognitionService:
     def __init__(
         self, env: Environment, config: ConfigFile, publisher: Publisher, contents: ContentReader
     ) -> None:
         self._env, self._config, self._publisher, self._contents = env, config, publisher, contents
-        self._session: Session | None = None
+        self._session: RecognitionSession | None = None
 
     async def run(self) -> None:
         store, tasks = self._env.store, Tasks()
         changed = store.changes.wakeup(Topic.SETTINGS)
         while True:
-            settings = _SETTINGS(self._config.config)
+            settings = _RECOGNITION_SETTINGS(self._config.config)
             try:
                 if self._config.config.recognise != OFF:
                     tasks.begin(kept_up("recognition", self._run_session))
-                while settings == _SETTINGS(self._config.config):
+                while settings == _RECOGNITION_SETTINGS(self._config.config):
                     await changed.wait()
             finally:
                 await tasks.stop()
                 self._session = None
 
     async def _run_session(self) -> None:
-        from pknd.library.recognition.session import Session
+        from pknd.library.recognition.session import RecognitionSession
 
-        self._session = Session(
-            self._env, lambda: self._config.config, self._publisher, self._contents, self._scope
+        self._session = RecognitionSession(
+            self._env, lambda: self._config.config, self._publisher, self._contents, self._queue_scope
         )
         await self._session.run()
 
-    def _scope(self) -> queue.Scope:
+    def _queue_scope(self) -> queue.Scope:
         view = self._publisher.people
-        teams = [one for one in view.circles if not (only_reads(view, one) or view.due.get(one))]
+        teams = [team for team in view.circles if not (only_reads(view, team) or view.due.get(team))]
         return queue.Scope(self._env.keys.device, teams, self._config.config.recognise == TEAM)
 
     async def state(self) -> RecognitionState:
-        setting, session, scope = self._config.config.recognise, self._session, self._scope()
+        setting, session, scope = self._config.config.recognise, self._session, self._queue_scope()
         if setting == OFF:
             return RecognitionState(OFF)
 
         def read(db: sqlite3.Connection) -> tuple[list[int], int, tuple[UnrecognisedFile, ...]]:
             problems = queue.problems(db, scope)
-            named = (
-                (held.record, problem)
+            listed_files = (
+                (stored.record, problem)
                 for row, problem in problems[:_MAX_LISTED_FILES]
-                if (held := get_row(db, row))
+                if (stored := get_row(db, row))
             )
             failed = tuple(
-                UnrecognisedFile(cid_text(one.item_id), body_of(one).title, why) for one, why in named
+                UnrecognisedFile(cid_text(version.item_id), body_of(version).title, reason)
+                for version, reason in listed_files
             )
             return queue.progress(db, scope), len(problems), failed
 
-        (done, total, absent, empty, offered), failures, failed = await self._env.store.read(read)
-        title, share = (session and session.current) or (None, None)
+        (
+            (done, total, awaiting_content, without_words, offered),
+            failure_count,
+            failed,
+        ) = await self._env.store.read(read)
+        title, fraction_done = (session and session.current_file) or (None, None)
         download = session and session.engines.download
         return RecognitionState(
             setting,
             done,
             total,
-            absent,
+            awaiting_content,
             title,
-            None if share is None else int(100 * share),
+            None if fraction_done is None else int(100 * fraction_done),
             (download.received or None) if download and title else None,
             self._obstacles(),
-            failures,
+            failure_count,
             failed,
-            empty,
+            without_words,
             offered,
         )
 
@@ -123,15 +128,19 @@ class Recognition:
         session = self._session
         return tuple(filter(None, (*session.obstacles.values(), session.missing_pack))) if session else ()
 
-    async def again(self, request: AgainRequest) -> AgainQueued:
+    async def recognise_again(self, request: AgainRequest) -> AgainQueued:
         """Queue files for a further reading. The session checks each again when it writes."""
         if self._config.config.recognise == OFF:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer recognises no files", "change the setting recognise"
             )
-        store, scope, view = self._env.store, self._scope(), self._publisher.people
-        agreed, answered, titles = dict[Cid, bytes](), list[Cid](), defaultdict[str, list[str]](list)
-        pack = self._session and self._session.missing_pack
+        store, scope, view = self._env.store, self._queue_scope(), self._publisher.people
+        to_queue, closed_offers, titles_by_notice = (
+            dict[Cid, bytes](),
+            list[Cid](),
+            defaultdict[str, list[str]](list),
+        )
+        missing_pack = self._session and self._session.missing_pack
 
         def plan(db: sqlite3.Connection) -> str:
             rows = queue.queued_rows(db, scope, offered=not (request.item or request.all))
@@ -140,63 +149,69 @@ class Recognition:
             if request.item and not (rows := [*{find_item(db, request.item).rowid}.intersection(rows)]):
                 hint = "name a current scan, picture or recording that the setting recognise covers"
                 raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
-            for held in filter(None, (get_row(db, row) for row in rows)):
-                version, title = held.record, repr(body_of(held.record).title)
-                words, later = stored_words(db, version), erasures.after(version)
-                may_be_worse = pack and words.paragraphs and recognition_kind_of(version) == SCAN
+            for stored in filter(None, (get_row(db, row) for row in rows)):
+                version, title = stored.record, repr(body_of(stored.record).title)
+                words, later_erasures = stored_words(db, version), erasures.digest_after(version)
+                may_be_worse = missing_pack and words.paragraphs and recognition_kind_of(version) == SCAN
                 if request.decline:
-                    answered.append(version.id)
-                elif refusal := refusal_of(db, held, words):
+                    closed_offers.append(version.id)
+                elif refusal := repeat_refusal_reason(db, stored, words):
                     if request.item:
                         raise DomainError(ErrorCode.CONFLICT, refusal)
-                    answered.append(version.id)
-                    titles[f"left out {{titles}}: {refusal}"].append(title)
-                elif (later or may_be_worse) and not is_confirmed:
-                    for warning in compress((_UNSURE, _MAY_BE_WORSE), (later, may_be_worse)):
-                        titles[warning].append(title)
+                    closed_offers.append(version.id)
+                    titles_by_notice[f"left out {{titles}}: {refusal}"].append(title)
+                elif (later_erasures or may_be_worse) and not is_confirmed:
+                    for warning in compress(
+                        (_ERASURE_WARNING, _MISSING_PACK_WARNING), (later_erasures, may_be_worse)
+                    ):
+                        titles_by_notice[warning].append(title)
                 else:
-                    agreed[version.id] = later
+                    to_queue[version.id] = later_erasures
                     if any(part.edits for part in words.parts):
-                        titles[_CORRECTED].append(title)
+                        titles_by_notice[_CORRECTIONS_NOTICE].append(title)
             return erasures.digest
 
         warning_id = await store.read(plan)
-        await store.write(lambda db: queue.ask_again(db, agreed, answered))
+        await store.write(lambda db: queue.ask_again(db, to_queue, closed_offers))
         store.changes.tell(Topic.FILE_USES)
-        notes = {
-            text: text.format(
-                files=count(len(named), "file"),
-                titles=summarise_names(named, _MAX_LISTED_FILES),
-                lack=pack and pack.problem,
+        notices = {
+            template: template.format(
+                files=count(len(file_titles), "file"),
+                titles=summarise_names(file_titles, _MAX_LISTED_FILES),
+                lack=missing_pack and missing_pack.problem,
             )
-            for text, named in titles.items()
+            for template, file_titles in titles_by_notice.items()
         }
-        warning = ". Besides, ".join(notes.pop(text) for text in (_UNSURE, _MAY_BE_WORSE) if text in notes)
+        warning = ". Besides, ".join(
+            notices.pop(template)
+            for template in (_ERASURE_WARNING, _MISSING_PACK_WARNING)
+            if template in notices
+        )
         return AgainQueued(
-            len(agreed), tuple(notes.values()), warning or None, warning_id if warning else None
+            len(to_queue), tuple(notices.values()), warning or None, warning_id if warning else None
         )
 
-    async def may_repeat(self, version: str) -> bool:
-        """Tell whether `again` would take a file."""
-        scope = self._scope()
+    async def can_recognise_again(self, version: str) -> bool:
+        """Tell whether `recognise_again` would take a file."""
+        scope = self._queue_scope()
 
         def read(db: sqlite3.Connection) -> bool:
-            held = get(db, parse_cid(version))
-            if held is None or not queue.is_queued(db, held, scope):
+            stored = get(db, parse_cid(version))
+            if stored is None or not queue.is_queued(db, stored, scope):
                 return False
-            return refusal_of(db, held, stored_words(db, held.record)) is None
+            return repeat_refusal_reason(db, stored, stored_words(db, stored.record)) is None
 
         return self._config.config.recognise != OFF and await self._env.store.read(read)
 
     async def alerts(self) -> list[Alert]:
-        again = "pkn tries again later, and at once when you change recognise, speech_model or proxy"
-        pack, alerts = self._session and self._session.missing_pack, []
+        retry_advice = "pkn tries again later, and at once when you change recognise, speech_model or proxy"
+        missing_pack, alerts = self._session and self._session.missing_pack, []
         for obstacle in self._obstacles():
-            advice = f"run `{obstacle.command}`" if obstacle.command else again
+            advice = f"run `{obstacle.command}`" if obstacle.command else retry_advice
             # The work goes on without a pack, so that is no fault.
             alerts.append(
                 Alert("recognition", obstacle.problem, hint=advice)
-                if obstacle is pack
+                if obstacle is missing_pack
                 else Alert("recognition", obstacle.problem, advice)
             )
         return alerts

@@ -8,9 +8,9 @@ from functools import cache, partial
 
 from pkn_protocol.records.ids import Cid, short_id
 from pknd.library.links.tables import handle_of, targets_in
-from pknd.library.links.titles import linking_by_name, name_targets
+from pknd.library.links.titles import backlinks_by_name, name_targets
 from pknd.library.publishing.attachments import is_only_attached
-from pknd.library.versions.item_text import read_wording
+from pknd.library.versions.item_text import read_merged_text
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.file_uses import is_unlinked, put_use, stale_files
@@ -23,11 +23,11 @@ from pknd.storage.store.store import Store
 
 _BATCH_FILES = 50
 """Files per transaction, so that other writes wait for milliseconds only."""
-_MAX_PAGES = 20
+_MAX_LINKING_VERSIONS = 20
 """Linking versions that are read for one file. The first nearly always decides."""
 
 
-async def follow_links(store: Store) -> None:
+async def track_unlinked_files(store: Store) -> None:
     changed = store.changes.wakeup(Topic.FILE_USES)
     while True:
         while await store.read(partial(stale_files, limit=1)):
@@ -43,32 +43,42 @@ def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
         return version.record.item_id != file and (links is None or file in links)
 
     for file in stale_files(db, _BATCH_FILES):
-        state, keys, unlinked = state_of(db, file), set[bytes](), False
+        state, keys, has_no_links = state_of(db, file), set[bytes](), False
         # Words may arrive before their file.
         if not state.heads or is_only_attached(db, state):
-            page = next((version for version in _linking(db, file) if is_shown_by(version, file)), None)
-            keys, unlinked = {page.record.item_id} if page else _ways_back(db, file), page is None
-        if unlinked != is_unlinked(db, file):
-            reindex_file(db, file, has_lost_words=unlinked)
-        put_use(db, file, keys, unlinked=unlinked)
+            page = next(
+                (version for version in _find_linking_versions(db, file) if is_shown_by(version, file)), None
+            )
+            keys, has_no_links = {page.record.item_id} if page else _recheck_keys(db, file), page is None
+        if has_no_links != is_unlinked(db, file):
+            reindex_file(db, file, has_lost_words=has_no_links)
+        put_use(db, file, keys, unlinked=has_no_links)
 
 
-def _linking(db: sqlite3.Connection, file: Cid) -> Iterator[StoredRecord]:
-    yield from backlinks(db, file, most=_MAX_PAGES)
-    yield from linking_by_name(db, file, most=_MAX_PAGES)
+def _find_linking_versions(db: sqlite3.Connection, file: Cid) -> Iterator[StoredRecord]:
+    yield from backlinks(db, file, most=_MAX_LINKING_VERSIONS)
+    yield from backlinks_by_name(db, file, limit=_MAX_LINKING_VERSIONS)
 
 
 def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict[Cid, set[Cid]]:
     """Map concurrent versions to the links that their merge keeps. One may have removed another's picture."""
     wording = state_of(db, page).text_merge
-    if len(wording.merged) < 2 or (merged := read_wording(db, blocks, wording)) is None:
+    if len(wording.merged) < 2 or (merged := read_merged_text(db, blocks, wording)) is None:
         return {}
-    return {held.record.id: {*targets_in(db, held.record, merged.text).values()} for held in merged.versions}
+    return {
+        version.record.id: {*targets_in(db, version.record, merged.text).values()}
+        for version in merged.versions
+    }
 
 
-def _ways_back(db: sqlite3.Connection, file: Cid) -> set[bytes]:
+def _recheck_keys(db: sqlite3.Connection, file: Cid) -> set[bytes]:
     """List the targets by which a new link may name a file, and the items that once had such a link."""
     ids = (file, *earlier_items(db, file))
-    targets = [*ids, *map(short_id, ids), *name_targets(db, file, _MAX_PAGES), handle_of(db, file) or file]
+    targets = [
+        *ids,
+        *map(short_id, ids),
+        *name_targets(db, file, _MAX_LINKING_VERSIONS),
+        handle_of(db, file) or file,
+    ]
     query = "SELECT DISTINCT item FROM link CROSS JOIN record ON record.rowid = link.record WHERE target IN"
     return {*targets, *(page for (page,) in select_in(db, query, targets) if isinstance(page, bytes))}

@@ -22,129 +22,141 @@ from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.secrets.contents import secret_content
 from pknd.formats.recognition.programs import FileFailed
 from pknd.formats.recognition.steps import WINDOW_SECONDS, Step
-from pknd.library.publishing.gate import word_drafts
+from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_heads
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.recognition.again import has_lost_words, uncorrected
+from pknd.library.recognition.repeat_rules import may_have_erased_words, uncorrected_ranges
 from pknd.storage.store.records.recognised import has_room, stored_words
 
 
-async def write_steps(
+async def write_words(
     publisher: Publisher,
     state: ItemState,
     version: Record,
     start: int,
     steps: AsyncIterator[Step],
-    left_out: Callable[[str], None],
+    on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
     """Write each part when it is full, so that the work goes on from there after a restart.
 
-    `left_out` is told of each secret. Raises WriteConflict if the file changes, or another machine is
+    `on_secret` is told of each secret. Raises WriteConflict if the file changes, or another machine is
     quicker.
     """
 
-    def is_next(db: sqlite3.Connection) -> None:
-        if stored_words(db, version).end > waiting.start or has_lost_words(db, version):
+    def check_still_next(db: sqlite3.Connection) -> None:
+        if stored_words(db, version).end > pending_part.start or may_have_erased_words(db, version):
             raise WriteConflict
 
     async def write(*parts: RecognisedPart) -> None:
-        await publisher.commit(word_drafts(version, parts), same_heads(state), is_next, *preconditions)
+        await publisher.commit(
+            recognised_word_drafts(version, parts), same_heads(state), check_still_next, *preconditions
+        )
 
-    waiting, gaps = RecognisedPart(start, start + 1, ()), list[int]()
+    pending_part, gaps = RecognisedPart(start, start + 1, ()), list[int]()
     try:
         async for step in steps:
-            *full, rest = _divided(_extended(waiting, step, gaps, left_out), gaps, version)
-            if full:
-                await write(*full)
-            waiting = rest
+            *full_parts, rest = _split_part(_append_step(pending_part, step, gaps, on_secret), gaps, version)
+            if full_parts:
+                await write(*full_parts)
+            pending_part = rest
     except FileFailed:
-        if waiting.paragraphs:
-            await write(waiting)
+        if pending_part.paragraphs:
+            await write(pending_part)
         raise
     # A photo without words gets no record. A PDF does, since its readers are warned of its pictures.
     if (
-        waiting.paragraphs
-        or waiting.start
-        or (waiting.end > 1 and document_of(version) and not waiting.has_gaps)
+        pending_part.paragraphs
+        or pending_part.start
+        or (pending_part.end > 1 and document_of(version) and not pending_part.has_gaps)
     ):
-        await write(replace(waiting, is_last=True))
+        await write(replace(pending_part, is_last=True))
 
 
 async def replace_words(
     publisher: Publisher,
     version: Record,
-    old: RecognisedText,
-    reading: int,
-    steps_of: Callable[[int, int | None], AsyncGenerator[Step, None]],
-    left_out: Callable[[str], None],
+    old_words: RecognisedText,
+    reading_number: int,
+    recognise_range: Callable[[int, int | None], AsyncGenerator[Step, None]],
+    on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
     """Write a further reading in one commit, so that a restart leaves the earlier one whole.
 
     Raises FileFailed after it has written the words before the failure.
     """
-    parts, before, failure = list[RecognisedPart](), RecognisedPart(0, old.end, tuple(old.paragraphs)), None
-    for start, stop in uncorrected(old, recognition_kind_of(version)):
-        part, gaps = RecognisedPart(start, start, (), reading=reading), list[int]()
+    parts, old_part, failure = (
+        list[RecognisedPart](),
+        RecognisedPart(0, old_words.end, tuple(old_words.paragraphs)),
+        None,
+    )
+    for start, stop in uncorrected_ranges(old_words, recognition_kind_of(version)):
+        part, gaps = RecognisedPart(start, start, (), reading=reading_number), list[int]()
         try:
-            async with aclosing(steps_of(start, stop)) as steps:
+            async with aclosing(recognise_range(start, stop)) as steps:
                 async for step in steps:
                     # Another computer may have had the right language, or a better model.
-                    is_poor = step.problem or not any(text.strip() for _, text in step.paragraphs)
-                    kept = before.clipped(part.end, step.end).paragraphs if is_poor else ()
-                    part = _extended(part, step._replace(paragraphs=kept or step.paragraphs), gaps, left_out)
+                    is_poor_result = step.problem or not any(text.strip() for _, text in step.paragraphs)
+                    old_paragraphs = old_part.clipped(part.end, step.end).paragraphs if is_poor_result else ()
+                    part = _append_step(
+                        part, step._replace(paragraphs=old_paragraphs or step.paragraphs), gaps, on_secret
+                    )
         except FileFailed as error:
             failure, end = error, min(part.end, stop or part.end)
-            if recognition_kind_of(version) == SPEECH and end < (stop or old.end):
+            if recognition_kind_of(version) == SPEECH and end < (stop or old_words.end):
                 # The last earlier paragraph may go on behind the failure, so it must stay.
-                running = before.clipped(end - WINDOW_SECONDS + 1, end + 1).paragraphs
-                end = max(running[-1].position, start) if running else end
+                overlapping = old_part.clipped(end - WINDOW_SECONDS + 1, end + 1).paragraphs
+                end = max(overlapping[-1].position, start) if overlapping else end
         else:
-            end = stop or max(part.end, old.end, start + 1)
-        part = replace(part, paragraphs=(*part.paragraphs, *before.clipped(part.end, end).paragraphs))
+            end = stop or max(part.end, old_words.end, start + 1)
+        part = replace(part, paragraphs=(*part.paragraphs, *old_part.clipped(part.end, end).paragraphs))
         part = replace(part.clipped(start, end), is_last=stop is None and failure is None)
-        is_same = [text for text in part.paragraphs if text.text] == [*before.clipped(start, end).paragraphs]
-        had_gaps = any(stored.has_gaps for stored in old.parts if stored.start < end and start < stored.end)
-        if start < end and not (is_same and (old.is_complete or failure) and bool(gaps) == had_gaps):
-            parts += _divided(part, gaps, version)
+        is_same = [text for text in part.paragraphs if text.text] == [
+            *old_part.clipped(start, end).paragraphs
+        ]
+        had_gaps = any(
+            stored.has_gaps for stored in old_words.parts if stored.start < end and start < stored.end
+        )
+        if start < end and not (is_same and (old_words.is_complete or failure) and bool(gaps) == had_gaps):
+            parts += _split_part(part, gaps, version)
         if failure:
             break
 
-    def is_unchanged(db: sqlite3.Connection) -> None:
-        if stored_words(db, version) != old:
+    def check_unchanged(db: sqlite3.Connection) -> None:
+        if stored_words(db, version) != old_words:
             raise WriteConflict
         if not has_room(db, version.item_id, len(parts)):
             raise FileFailed("it has too many words for a further reading")
 
     if parts:
-        await publisher.commit(word_drafts(version, parts), is_unchanged, *preconditions)
+        await publisher.commit(recognised_word_drafts(version, parts), check_unchanged, *preconditions)
     if failure:
         raise failure
 
 
-def _extended(
-    part: RecognisedPart, step: Step, gaps: list[int], left_out: Callable[[str], None]
+def _append_step(
+    part: RecognisedPart, step: Step, gaps: list[int], on_secret: Callable[[str], None]
 ) -> RecognisedPart:
     """Add a step to a part, and its last position to `gaps` if it has a problem."""
-    found = (
-        Paragraph(at, collapse_whitespace(text))
-        for at, text in step.paragraphs
-        if _is_free_of_secrets(text, left_out)
+    paragraphs = (
+        Paragraph(position, collapse_whitespace(text))
+        for position, text in step.paragraphs
+        if _is_free_of_secrets(text, on_secret)
     )
     gaps.extend([step.end - 1] if step.problem else [])
-    return replace(part, end=step.end, paragraphs=(*part.paragraphs, *found))
+    return replace(part, end=step.end, paragraphs=(*part.paragraphs, *paragraphs))
 
 
-def _divided(whole: RecognisedPart, gaps: list[int], version: Record) -> list[RecognisedPart]:
+def _split_part(long_part: RecognisedPart, gaps: list[int], version: Record) -> list[RecognisedPart]:
     """Mark only the parts with a gap, since a corrected part keeps its mark through all further readings."""
-    parts = split_to_fit(whole, recognition_kind_of(version))
+    parts = split_to_fit(long_part, recognition_kind_of(version))
     return [replace(part, has_gaps=any(part.start <= gap < part.end for gap in gaps)) for part in parts]
 
 
-def _is_free_of_secrets(text: str, left_out: Callable[[str], None]) -> bool:
+def _is_free_of_secrets(text: str, on_secret: Callable[[str], None]) -> bool:
     """Check a private file's words too, since they follow it to other readers."""
     data = text.encode()
-    if (found := secret_content("text.md", data, lambda: data)) is not None:
-        left_out(found)
-    return found is None
+    if (secret_kind := secret_content("text.md", data, lambda: data)) is not None:
+        on_secret(secret_kind)
+    return secret_kind is None

@@ -25,11 +25,11 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 
-KEEPING_READERS = ("circle", "trusted")
+KEPT_NOTE_AUDIENCES = ("circle", "trusted")
 """The kinds of audience for which an asker can keep a note."""
 
 
-def answer_note(
+def describe_answer_note(
     db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry
 ) -> AnswerNote | None:
     """Describe the note of an answer as the user can have it."""
@@ -37,48 +37,52 @@ def answer_note(
     post = answer.post
     if note is None:
         return None
-    kept = next((held for held in kept_copies(db, note, side.owner) if held.head and held.shown), None)
-    readable = _enclosure(db, post) or kept
+    kept_copy = next((copy for copy in kept_copies(db, note, side.owner) if copy.head and copy.shown), None)
+    readable = _find_enclosure(db, post) or kept_copy
     if readable is not None:
         return AnswerNote(
             HERE,
             cid_text(readable.record.item_id),
             body_of(readable.record).title,
             for_readers=post.comment.for_readers,
-            can_keep=not kept and not keeping_problem(db, view, side, answer),
-            kept=cid_text(kept.record.item_id) if kept else None,
+            can_keep=not kept_copy and not reason_cannot_keep(db, view, side, answer),
+            kept=cid_text(kept_copy.record.item_id) if kept_copy else None,
         )
     if has_ended(db, note):
         return AnswerNote(GONE, notice="The note was deleted")
     sender = view.name(post.author)[0]
-    reader = _reader_of(side, post)
+    reader = _enclosure_reader(side, post)
     if view.me in (reader, post.author):
         waits_for = "your other computer" if post.author == view.me else sender
         notice = f"The note arrives when {waits_for} is online"
         return AnswerNote(WAITING, notice=notice, for_readers=post.comment.for_readers)
-    recipient = _recipient(view, side, post)
-    holders = [recipient, sender] if answer.carrier else list(dict.fromkeys((recipient, _name(view, reader))))
+    recipient = _recipient_name(view, side, post)
+    holders = (
+        [recipient, sender]
+        if answer.carrier
+        else list(dict.fromkeys((recipient, _display_name(view, reader))))
+    )
     notice = f"{answer.speaker or sender} sent {recipient} a note. Only {' and '.join(holders)} can read it"
     return AnswerNote(PRIVATE, notice=notice, for_readers=post.comment.for_readers)
 
 
-def keeping_problem(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
+def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
     """Say why the user cannot keep an answer's note for the question's readers. Empty if they can."""
     audience = side.audience or ""
     if side.owner != view.me or side.referral is not None:
         return "only the person who asked can keep a note"
     if answer.enclosure is None or answer.post.author == view.me:
         return "this answer has brought you no note"
-    if audience_kind_of(side.audience) not in KEEPING_READERS or audience == "private":
+    if audience_kind_of(side.audience) not in KEPT_NOTE_AUDIENCES or audience == "private":
         return "a note can be kept only for a team or for your trusted people"
     if not answer.post.comment.for_readers:
-        return f"{answer.speaker or _name(view, answer.post.author)} sent this note for you only"
+        return f"{answer.speaker or _display_name(view, answer.post.author)} sent this note for you only"
     if not may_write(view, audience):
         return f"you cannot add notes to {readers_in_words(view, audience)}"
     if side.has_ended or has_ended(db, answer.enclosure):
         return "the note was deleted"
-    if _enclosure(db, answer.post) is None:
-        return f"the note arrives when {_name(view, answer.post.author)} is online"
+    if _find_enclosure(db, answer.post) is None:
+        return f"the note arrives when {_display_name(view, answer.post.author)} is online"
     return ""
 
 
@@ -112,12 +116,12 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     else:
         answer = comment_with(db, version.item_id, sender)
     question = current_version(db, answer.item_id) if answer else None
-    writer = speaker or _name(view, sender)
-    carrier = _name(view, sender) if speaker else None
+    writer = speaker or _display_name(view, sender)
+    carrier = _display_name(view, sender) if speaker else None
     if answer is None or question is None:
         return NoteOrigin(writer, carrier, kept=is_kept_note(version))
-    other = read_other_side(db, view, question.record, name_of(answer))
-    can_reply = answer.author != view.me and not (speaker and other and other.problem)
+    other_party = read_other_side(db, view, question.record, name_of(answer))
+    can_reply = answer.author != view.me and not (speaker and other_party and other_party.problem)
     return NoteOrigin(
         writer,
         carrier,
@@ -128,15 +132,15 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     )
 
 
-def warn_of_carried_text(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
+def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
     """Tell the writer of a sent note that an edit does not reach its copies."""
     comment = comment_with(db, version.item_id, view.me) if is_enclosure(version) else None
     if comment is None or not isinstance(comment.body, Comment):
         return ()
     question = current_version(db, comment.item_id)
-    other = question and read_other_side(db, view, question.record, comment.body.about)
-    if other and comment.body.onward:
-        return (f"{other.name} keeps the earlier text until you delete your answer",)
+    other_party = question and read_other_side(db, view, question.record, comment.body.about)
+    if other_party and comment.body.onward:
+        return (f"{other_party.name} keeps the earlier text until you delete your answer",)
     if comment.body.for_readers:
         return ("a copy for the question's readers keeps the earlier text until you delete your answer",)
     return ()
@@ -161,66 +165,70 @@ def warn_of_lost_notes(
     for answer in thread_of(side).values():
         if answer.enclosure is None or has_ended(db, answer.enclosure):
             continue
-        fate = "is deleted too" if dropped is None else _fate(side, answer, dropped)
-        if not fate:
+        deletion_text = "is deleted too" if dropped is None else _describe_deletion(side, answer, dropped)
+        if not deletion_text:
             continue
         is_for_me = side.owner == view.me and side.referral is None and answer.post.author != view.me
         advice = "; to keep it, make a private copy first" if is_for_me else ""
-        yield f"{_described(db, view, side, answer)} {fate}{advice}"
-        for kept in kept_copies(db, answer.enclosure, side.owner):
-            yield _kept_fate(view, side, kept, fate)
+        yield f"{_note_label(db, view, side, answer)} {deletion_text}{advice}"
+        for kept_copy in kept_copies(db, answer.enclosure, side.owner):
+            yield _describe_kept_deletion(view, side, kept_copy, deletion_text)
 
 
-def warn_of_kept_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
+def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
     """Tell that a question in the trash stays with the people who got it from a friend."""
     if state_of(db, item).kind != "question" or (side := read_side(db, item)).referral:
         return
     for answer in thread_of(side).values():
         if answer.enclosure and answer.carrier:
-            note = _described(db, view, side, answer)
+            note = _note_label(db, view, side, answer)
             yield f"the people to whom it was passed on keep the question, since {note} would go with it"
             return
 
 
-def _fate(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
+def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
     """Say whether a note goes with some records. A referral ends with the version that it quotes."""
     if answer.post.comment_id in map(name_of, (record for record in dropped if not record.is_item)):
         return "is deleted too"
     versions = {record.id for record in dropped if record.is_item}
     if not versions or answer.carrier is None or side.referral is not None:
         return ""
-    for way in forwarding_reports(side):
-        if (way.carrier, way.referral) == (answer.carrier, answer.post.comment.via):
-            return "is deleted too" if way.quoted_version in versions else ""
+    for progress in forwarding_reports(side):
+        if (progress.carrier, progress.referral) == (answer.carrier, answer.post.comment.via):
+            return "is deleted too" if progress.quoted_version in versions else ""
     # Only the asker learns which version was quoted, and not from release 0.7.
     return "may be deleted too"
 
 
-def _kept_fate(view: PeopleView, side: Side, kept: StoredRecord, fate: str) -> str:
-    audience = kept.record.audience or ""
-    note = f"the note {body_of(kept.record).title!r} that was kept for {readers_in_words(view, audience)}"
+def _describe_kept_deletion(view: PeopleView, side: Side, kept_copy: StoredRecord, deletion_text: str) -> str:
+    audience = kept_copy.record.audience or ""
+    note = (
+        f"the note {body_of(kept_copy.record).title!r} that was kept for {readers_in_words(view, audience)}"
+    )
     if side.owner == view.me and not may_write(view, audience):
         return f"{note} stays, since you can no longer write there; ask an admin to erase it"
-    return f"{note} {fate}"
+    return f"{note} {deletion_text}"
 
 
-def _described(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
-    held = _enclosure(db, answer.post)
-    note = f"the note {body_of(held.record).title!r}" if held else "a note"
-    writer = answer.speaker or _name(view, answer.post.author)
-    recipient = _recipient(view, side, answer.post)
+def _note_label(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
+    enclosure = _find_enclosure(db, answer.post)
+    note = f"the note {body_of(enclosure.record).title!r}" if enclosure else "a note"
+    writer = answer.speaker or _display_name(view, answer.post.author)
+    recipient = _recipient_name(view, side, answer.post)
     return f"{note} from {writer}" if recipient == "you" else f"{note} that {writer} sent {recipient}"
 
 
-def _enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
-    held = current_version(db, post.comment.encloses) if post.comment.encloses else None
-    is_sent = (
-        held is not None and held.record.author == post.author and only_member(held.record.audience or "")
+def _find_enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
+    enclosure = current_version(db, post.comment.encloses) if post.comment.encloses else None
+    is_from_author = (
+        enclosure is not None
+        and enclosure.record.author == post.author
+        and only_member(enclosure.record.audience or "")
     )
-    return held if is_sent else None
+    return enclosure if is_from_author else None
 
 
-def _reader_of(side: Side, post: Post) -> AuthorId | None:
+def _enclosure_reader(side: Side, post: Post) -> AuthorId | None:
     """Find the person for whom a comment's own enclosure is sealed."""
     if post.comment.speaker:
         return addressee_of(side, post)
@@ -232,17 +240,17 @@ def _reader_of(side: Side, post: Post) -> AuthorId | None:
     return parent.author if parent else None
 
 
-def _recipient(view: PeopleView, side: Side, post: Post) -> str:
+def _recipient_name(view: PeopleView, side: Side, post: Post) -> str:
     """Name the last reader of a comment's note."""
     if not post.comment.onward:
-        return _name(view, _reader_of(side, post))
+        return _display_name(view, _enclosure_reader(side, post))
     if side.referral:
         return side.referral.asker
     parent = side.posts.get(post.comment.about)
     return (parent and parent.comment.speaker) or "the answer's writer"
 
 
-def _name(view: PeopleView, person: AuthorId | None) -> str:
+def _display_name(view: PeopleView, person: AuthorId | None) -> str:
     if person is None:
         return "the answer's writer"
     return "you" if person == view.me else view.name(person)[0]

@@ -37,76 +37,97 @@ class CommentPage:
     accepted: tuple[Record, ...]
 
 
-def comment_page(
-    db: sqlite3.Connection, held: StoredRecord, view: PeopleView, page: int, *, now: int
+def read_comment_page(
+    db: sqlite3.Connection, version: StoredRecord, view: PeopleView, page: int, *, now: int
 ) -> CommentPage:
     """Read one page of comments. Page 1 has the newest comments, and page 0 has all of them."""
-    item = held.record.item_id
-    listed = CommentList(db, item, now=now)
-    if not (count := listed.count()):
+    item = version.record.item_id
+    comment_list = CommentList(db, item, now=now)
+    if not (count := comment_list.count()):
         return CommentPage((), 0, ())
-    found = listed.part((page - 1) * PAGE_LENGTH, PAGE_LENGTH) if page else listed.since(-(2**63), count)
-    patches = [one for one in listed.with_patches() if getattr(one.record.body, "patch", None)]
-    decided = decisions_on(db, item) if patches else {}
-    if found and len(found) < count:
+    comments = (
+        comment_list.part((page - 1) * PAGE_LENGTH, PAGE_LENGTH)
+        if page
+        else comment_list.since(-(2**63), count)
+    )
+    suggestions = [
+        comment for comment in comment_list.with_patches() if getattr(comment.record.body, "patch", None)
+    ]
+    decisions = decisions_on(db, item) if suggestions else {}
+    if comments and len(comments) < count:
         if page == 1:
-            found += [one for one in patches if one.record.id not in decided][-PAGE_LENGTH:]
-            beside = _open_threads(db, listed, view, {one.rowid for one in found})
-            found += beside + _replies(listed, beside)
-            solutions = (one.answer for one in verdicts_on(db, held, view) if one.answer)
-            found += [one for answer in solutions for one in listed.named(parse_cid(answer))]
+            comments += [suggestion for suggestion in suggestions if suggestion.record.id not in decisions][
+                -PAGE_LENGTH:
+            ]
+            open_threads = _find_open_threads(db, comment_list, view, {comment.rowid for comment in comments})
+            comments += open_threads + _find_replies(comment_list, open_threads)
+            solutions = (verdict.answer for verdict in verdicts_on(db, version, view) if verdict.answer)
+            comments += [comment for answer in solutions for comment in comment_list.named(parse_cid(answer))]
         else:
-            found += _replies(listed, found)
-        found += _answered(listed, found)
-    elif found and count <= PAGE_LENGTH:
+            comments += _find_replies(comment_list, comments)
+        comments += _find_ancestors(comment_list, comments)
+    elif comments and count <= PAGE_LENGTH:
         # Two edits at once are one comment. Over several pages both count, since both take a place there.
-        count = len({(comment.record.author, name_of(comment.record)) for comment in found})
-    once = {one.rowid: one for one in found}.values()
+        count = len({(comment.record.author, name_of(comment.record)) for comment in comments})
+    unique_comments = {comment.rowid: comment for comment in comments}.values()
     return CommentPage(
-        tuple(sorted(once, key=lambda one: (one.record.time, one.record.id))),
+        tuple(sorted(unique_comments, key=lambda comment: (comment.record.time, comment.record.id))),
         count,
-        tuple(one.record for one in patches if mark_of(decided.get(one.record.id)) == ACCEPTED),
+        tuple(
+            suggestion.record
+            for suggestion in suggestions
+            if mark_of(decisions.get(suggestion.record.id)) == ACCEPTED
+        ),
     )
 
 
-def page_with(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: int) -> int:
+def find_page_number(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: int) -> int:
     """Return the number of the page that has a comment; 1 if there is no such comment."""
-    listed = CommentList(db, item, now=now)
-    return next((listed.position(one) // PAGE_LENGTH + 1 for one in listed.named(comment)), 1)
+    comment_list = CommentList(db, item, now=now)
+    return next(
+        (comment_list.position(stored) // PAGE_LENGTH + 1 for stored in comment_list.named(comment)), 1
+    )
 
 
-def _subjects(comments: Iterable[StoredRecord]) -> set[Cid]:
+def _parent_ids(comments: Iterable[StoredRecord]) -> set[Cid]:
     """Collect the ids of the versions and comments that the given comments respond to."""
-    return {one.record.body.about for one in comments if isinstance(one.record.body, Comment)}
+    return {comment.record.body.about for comment in comments if isinstance(comment.record.body, Comment)}
 
 
-def _answered(listed: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
-    added, asked = list[StoredRecord](), set[Cid]()
-    while comments and len(added) < _MAX_EXTRA_COMMENTS:
-        asked.update(name_of(one.record) for one in comments)
-        wanted = _subjects(comments) - asked
-        asked |= wanted
-        comments = [one for cid in sorted(wanted) for one in listed.named(cid)]
-        added += comments
-    return added[:_MAX_EXTRA_COMMENTS]
+def _find_ancestors(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
+    ancestors, seen_ids = list[StoredRecord](), set[Cid]()
+    while comments and len(ancestors) < _MAX_EXTRA_COMMENTS:
+        seen_ids.update(name_of(comment.record) for comment in comments)
+        new_ids = _parent_ids(comments) - seen_ids
+        seen_ids |= new_ids
+        comments = [parent for cid in sorted(new_ids) for parent in comment_list.named(cid)]
+        ancestors += comments
+    return ancestors[:_MAX_EXTRA_COMMENTS]
 
 
-def _replies(listed: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
-    names, added = {name_of(one.record) for one in comments}, list[StoredRecord]()
-    waiting = deque(name_of(one.record) for one in comments)
-    while waiting and len(added) < _MAX_EXTRA_COMMENTS:
-        for one in listed.replies(waiting.popleft(), _MAX_EXTRA_COMMENTS - len(added)):
-            if (name := name_of(one.record)) not in names:
-                names.add(name)
-                waiting.append(name)
-                added.append(one)
-    return added
+def _find_replies(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
+    seen_ids, replies = {name_of(comment.record) for comment in comments}, list[StoredRecord]()
+    queue = deque(name_of(comment.record) for comment in comments)
+    while queue and len(replies) < _MAX_EXTRA_COMMENTS:
+        for reply in comment_list.replies(queue.popleft(), _MAX_EXTRA_COMMENTS - len(replies)):
+            if (reply_id := name_of(reply.record)) not in seen_ids:
+                seen_ids.add(reply_id)
+                queue.append(reply_id)
+                replies.append(reply)
+    return replies
 
 
-def _open_threads(
-    db: sqlite3.Connection, listed: CommentList, view: PeopleView, known: set[int]
+def _find_open_threads(
+    db: sqlite3.Connection, comment_list: CommentList, view: PeopleView, known_rows: set[int]
 ) -> list[StoredRecord]:
-    """Select unresolved comments that quote a passage, to show beside the text. Skip the row ids `known`."""
-    older = (one for one in listed.with_quotes(_MAX_EXTRA_COMMENTS + PAGE_LENGTH) if one.rowid not in known)
-    still_open = (one for one in older if not is_resolved(thread_marks(db, one.record, view)))
+    """Select unresolved comments that quote a passage, to show beside the text.
+
+    Skip the row ids `known_rows`.
+    """
+    older = (
+        comment
+        for comment in comment_list.with_quotes(_MAX_EXTRA_COMMENTS + PAGE_LENGTH)
+        if comment.rowid not in known_rows
+    )
+    still_open = (comment for comment in older if not is_resolved(thread_marks(db, comment.record, view)))
     return list(islice(still_open, PAGE_LENGTH))

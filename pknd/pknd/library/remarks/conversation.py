@@ -21,8 +21,8 @@ from pkn_protocol.questions.thread import ThreadEntry, duplicate_copies, strip_f
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.referrals import CLOSED
-from pknd.library.remarks.answer_notes import answer_note
-from pknd.library.remarks.onward import OtherSide, is_meant_for, other_side
+from pknd.library.remarks.answer_notes import describe_answer_note
+from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclosure_recipient
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import read_passages, read_side
@@ -31,32 +31,37 @@ from pknd.storage.store.records.states import current_version
 from pknd.storage.store.settings import SKIPPED
 
 
-def conversation_of(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
+def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
     choice = solution_choice_of(side)
     solution = solution_of(side)
-    edited = choice.answer if choice and not choice.is_valid else None
+    edited_answer = choice.answer if choice and not choice.is_valid else None
     progress = [
-        PassedOn(did_key(way.carrier), view.name(way.carrier)[0], way.time, ended=way.has_ended)
-        for way in forwarding_reports(side)
-        if side.owner == view.me and view.steps.get(way.carrier) == 1
+        PassedOn(
+            did_key(referral_progress.carrier),
+            view.name(referral_progress.carrier)[0],
+            referral_progress.time,
+            ended=referral_progress.has_ended,
+        )
+        for referral_progress in forwarding_reports(side)
+        if side.owner == view.me and view.steps.get(referral_progress.carrier) == 1
     ]
     referrals = (passage.side for passage in read_passages(db, side, view.me))
     return Conversation(
         question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
         solution=cid_text(solution.comment_id) if solution else None,
-        solved_by=_credit(view, solution) if solution else None,
-        edited_solution=cid_text(edited.comment_id) if edited else None,
-        progress=_once_each(progress),
+        solved_by=_credit_line(view, solution) if solution else None,
+        edited_solution=cid_text(edited_answer.comment_id) if edited_answer else None,
+        progress=_unique_by_go_between(progress),
         referrals=tuple(
-            cid_text(passed.item) for passed in referrals if passed.version and not passed.has_ended
+            cid_text(referral.item) for referral in referrals if referral.version and not referral.has_ended
         ),
         skipped=SKIPPED.of(side.item).exists(db),
         connected=side.referral is not None and _is_connected(view, side.referral.asker),
     )
 
 
-def in_conversation(
+def add_conversation_details(
     db: sqlite3.Connection, view: PeopleView, records: Iterable[model.Record], comments: list[Comment]
 ) -> list[Comment]:
     """Give the comments on a question their speakers, notes and ways. A doubled copy stands once."""
@@ -66,15 +71,17 @@ def in_conversation(
         return comments
     side = read_side(db, question.record.item_id, records)
     thread = thread_of(side)
-    surplus = duplicate_copies(side)
-    names = {parse_cid(comment.id) for comment in comments}
-    shown = []
+    duplicates = duplicate_copies(side)
+    comment_ids = {parse_cid(comment.id) for comment in comments}
+    described = []
     for comment in comments:
-        name = parse_cid(comment.id)
-        if surplus.get(name) not in names:
-            contribution = thread.get(surplus.get(name, name))
-            shown.append(_described(db, view, side, contribution, comment) if contribution else comment)
-    return shown
+        comment_id = parse_cid(comment.id)
+        if duplicates.get(comment_id) not in comment_ids:
+            contribution = thread.get(duplicates.get(comment_id, comment_id))
+            described.append(
+                _describe_comment(db, view, side, contribution, comment) if contribution else comment
+            )
+    return described
 
 
 def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.Record) -> tuple[str, ...]:
@@ -86,32 +93,41 @@ def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.R
     if solution and solution.comment_id == name_of(answer):
         who = "you" if side.owner == view.me else view.name(side.owner)[0]
         return (f'your edit ends the mark "solved", which was for the earlier words; {who} can set it again',)
-    is_sent = isinstance(answer.body, model.Comment) and answer.body.onward
-    if side.referral and is_sent and question_status_of(side, view) is QuestionStatus.SOLVED:
+    is_sent_onward = isinstance(answer.body, model.Comment) and answer.body.onward
+    if side.referral and is_sent_onward and question_status_of(side, view) is QuestionStatus.SOLVED:
         asker = side.referral.asker
         return (f"if this answer solved the question, the edit ends that mark; {asker} can mark it again",)
     return ()
 
 
-def _described(
+def _describe_comment(
     db: sqlite3.Connection, view: PeopleView, side: Side, contribution: ThreadEntry, comment: Comment
 ) -> Comment:
     post = contribution.post
-    is_sent = post.comment.onward and post.author == view.me
-    other = other_side(side, view, post.comment_id) if contribution.speaker or is_sent else None
-    if other and not is_sent and (other.go_between != post.author or post.author == view.me):
-        other = None
-    is_offer = post.comment.introduces and not is_sent
-    if is_offer and not is_meant_for(db, view.me, post.record):
-        other = None
-    can_reply = other is not None and not other.problem
-    note = answer_note(db, view, side, contribution)
+    is_sent_onward = post.comment.onward and post.author == view.me
+    other_party = (
+        describe_other_side(side, view, post.comment_id) if contribution.speaker or is_sent_onward else None
+    )
+    if (
+        other_party
+        and not is_sent_onward
+        and (other_party.go_between != post.author or post.author == view.me)
+    ):
+        other_party = None
+    is_offer = post.comment.introduces and not is_sent_onward
+    if is_offer and not is_enclosure_recipient(db, view.me, post.record):
+        other_party = None
+    can_reply = other_party is not None and not other_party.problem
+    note = describe_answer_note(db, view, side, contribution)
     invitation = current_version(db, post.comment.encloses) if post.comment.encloses and not note else None
     has_invitation = invitation is not None and invitation.record.author == post.author
     enclosure = cid_text(invitation.record.item_id) if invitation and has_invitation else None
     # An offer that has arrived needs no go-between any more.
     can_accept = (
-        is_offer and other is not None and other.crossing.accepts_onward and bool(post.comment.encloses)
+        is_offer
+        and other_party is not None
+        and other_party.crossing.accepts_onward
+        and bool(post.comment.encloses)
     )
     return replace(
         comment,
@@ -121,10 +137,10 @@ def _described(
         words=strip_fallback_text(post.comment, comment.text),
         note=note,
         enclosure=note.id if note else enclosure,
-        aside=_aside(view, side, post),
-        reply_readers=other.readers if other and can_reply else None,
-        reply_name=other.name if other and (can_reply or can_accept) else None,
-        reply_problem=other.problem if other else "",
+        aside=_not_forwarded_label(view, side, post),
+        reply_readers=other_party.readers if other_party and can_reply else None,
+        reply_name=other_party.name if other_party and (can_reply or can_accept) else None,
+        reply_problem=other_party.problem if other_party else "",
         introduces=can_accept,
         connected=_is_connected(view, contribution.speaker),
     )
@@ -135,7 +151,7 @@ def _is_connected(view: PeopleView, name: str | None) -> bool:
     return any(" ".join(view.names.get(person, "").split()) == name for person in view.connected)
 
 
-def _aside(view: PeopleView, side: Side, post: Post) -> str:
+def _not_forwarded_label(view: PeopleView, side: Side, post: Post) -> str:
     """Mark a comment that stops at the go-between, although it stands in a conversation through her."""
     if post.comment.speaker or side.owner is None:
         return ""
@@ -143,23 +159,31 @@ def _aside(view: PeopleView, side: Side, post: Post) -> str:
         if side.audience in view.circles:
             return f"Only to {audience_label(view, side.audience or '')}"
         return "Only to you" if side.owner == view.me else f"Only to {view.name(side.owner)[0]}"
-    other = other_side(side, view, post.comment.about, post.comment_id) if post.author == view.me else None
-    return f"Not passed on to {other.name}" if other and _stops(other, post) else ""
+    other_party = (
+        describe_other_side(side, view, post.comment.about, post.comment_id)
+        if post.author == view.me
+        else None
+    )
+    return (
+        f"Not passed on to {other_party.name}"
+        if other_party and _stops_at_go_between(other_party, post)
+        else ""
+    )
 
 
-def _stops(other: OtherSide, post: Post) -> bool:
-    return not post.comment.onward or other.crossing.obstacle is ForwardingObstacle.LIMIT
+def _stops_at_go_between(other_party: OtherSide, post: Post) -> bool:
+    return not post.comment.onward or other_party.crossing.obstacle is ForwardingObstacle.LIMIT
 
 
-def _credit(view: PeopleView, answer: Post) -> str:
+def _credit_line(view: PeopleView, answer: Post) -> str:
     author = "you" if answer.author == view.me else view.name(answer.author)[0]
     return f"{answer.comment.speaker}, through {author}" if answer.comment.speaker else author
 
 
-def _once_each(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:
+def _unique_by_go_between(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:
     """Name each go-between once. She still passes the question on while one of her referrals lasts."""
-    found: dict[str, PassedOn] = {}
-    for way in progress:
-        if way.carrier not in found or found[way.carrier].ended:
-            found[way.carrier] = way
-    return tuple(found.values())
+    by_go_between: dict[str, PassedOn] = {}
+    for referral_progress in progress:
+        if referral_progress.carrier not in by_go_between or by_go_between[referral_progress.carrier].ended:
+            by_go_between[referral_progress.carrier] = referral_progress
+    return tuple(by_go_between.values())

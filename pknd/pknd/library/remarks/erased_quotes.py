@@ -22,42 +22,42 @@ class QuoteFilter:
     def __init__(self, db: sqlite3.Connection, files: BlockFiles | None, item: Cid) -> None:
         self._db, self._files, self._item = db, files, item
 
-    def quote_of(self, comment: Comment) -> Quote | None:
-        if (quote := comment.quote) is None or not self._is_cleaned:
+    def visible_quote(self, comment: Comment) -> Quote | None:
+        if (quote := comment.quote) is None or not self._has_erasure:
             return quote
         if (version := get(self._db, comment.about)) is not None and version.shown:
             return quote
-        if not self._has(quote.exact):
+        if not self._text_contains(quote.exact):
             # A reworded passage keeps its thread, under its present words.
             span = self._passages.find(quote) if self._text else None
             return None if span is None else self._passages.quote(span)
-        before = quote.before if self._has(quote.before + quote.exact) else ""
+        before = quote.before if self._text_contains(quote.before + quote.exact) else ""
         return replace(
-            quote, before=before, after=quote.after if self._has(quote.exact + quote.after) else ""
+            quote, before=before, after=quote.after if self._text_contains(quote.exact + quote.after) else ""
         )
 
-    def _has(self, words: str) -> bool:
-        letters = _letters(words)
-        return bool(letters) and any(letters in text for text in self._texts)
+    def _text_contains(self, words: str) -> bool:
+        letters = _alphanumerics(words)
+        return bool(letters) and any(letters in text for text in self._comparable_texts)
 
     @cached_property
-    def _is_cleaned(self) -> bool:
+    def _has_erasure(self) -> bool:
         return state_of(self._db, self._item).max_level > 0
 
     @cached_property
     def _text(self) -> str:
-        now = None if self._files is None else current_text(self._db, self._files, self._item)
-        return "" if now is None else now.text
+        current = None if self._files is None else current_text(self._db, self._files, self._item)
+        return "" if current is None else current.text
 
     @cached_property
     def _passages(self) -> QuotableText:
         return QuotableText(plain_prose(self._text))
 
     @cached_property
-    def _texts(self) -> list[str]:
-        return [_letters(plain_prose(self._text)), _letters(self._text)]
+    def _comparable_texts(self) -> list[str]:
+        return [_alphanumerics(plain_prose(self._text)), _alphanumerics(self._text)]
 
 
-def _letters(text: str) -> str:
+def _alphanumerics(text: str) -> str:
     """Reduce a text to what its source and its rendered form share."""
     return "".join(filter(str.isalnum, text))

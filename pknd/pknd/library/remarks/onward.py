@@ -22,7 +22,7 @@ from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.remarks import name_of
 
-_PROBLEMS = {
+_OBSTACLE_MESSAGES = {
     ForwardingObstacle.OLD_CARRIER: "{carrier}'s pkn passes no replies on",
     ForwardingObstacle.NOT_ASKER: "only the asker's replies are passed on",
     ForwardingObstacle.ENDED: "{carrier} no longer passes this conversation on",
@@ -47,11 +47,13 @@ class OtherSide:
         return self.crossing.carrier
 
 
-def other_side(side: Side, view: PeopleView, about: Cid, written: Cid | None = None) -> OtherSide | None:
+def describe_other_side(
+    side: Side, view: PeopleView, about: Cid, comment_id: Cid | None = None
+) -> OtherSide | None:
     """Find the other side for a comment on a question, or for a reply to its comment `about`."""
     if side.version is None or side.version.kind != "question":
         return None
-    crossing = find_forwarding_route(side, view, about, written)
+    crossing = find_forwarding_route(side, view, about, comment_id)
     if crossing is None:
         return None
     carrier = view.name(crossing.carrier)[0]
@@ -62,21 +64,21 @@ def other_side(side: Side, view: PeopleView, about: Cid, written: Cid | None = N
         readers = f"{name} (and {name}'s team, if {carrier} asked a team)"
     else:
         readers = name
-    problem = _PROBLEMS[crossing.obstacle].format(carrier=carrier) if crossing.obstacle else ""
+    problem = _OBSTACLE_MESSAGES[crossing.obstacle].format(carrier=carrier) if crossing.obstacle else ""
     return OtherSide(crossing, name, readers, problem)
 
 
 def read_other_side(
-    db: sqlite3.Connection, view: PeopleView, question: Record, about: Cid, written: Cid | None = None
+    db: sqlite3.Connection, view: PeopleView, question: Record, about: Cid, comment_id: Cid | None = None
 ) -> OtherSide | None:
     if question.kind != "question":
         return None
     parent = get(db, about)
-    also = [parent.record] if parent and parent.record.kind == "comment" else []
-    return other_side(read_side(db, question.item_id, also), view, about, written)
+    extra_comments = [parent.record] if parent and parent.record.kind == "comment" else []
+    return describe_other_side(read_side(db, question.item_id, extra_comments), view, about, comment_id)
 
 
-def is_meant_for(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
+def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
     """Tell whether a person is the one who gets the enclosure of a passed-on comment."""
     if isinstance(comment := copy.body, Comment) and comment.encloses and (note := get(db, comment.encloses)):
         return only_member(note.record.audience or "") == person
@@ -86,19 +88,19 @@ def is_meant_for(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool
 
 
 def onward_notices(
-    db: sqlite3.Connection, view: PeopleView, question: Record, written: Record
+    db: sqlite3.Connection, view: PeopleView, question: Record, new_comment: Record
 ) -> tuple[str, ...]:
     """Say whether the other side gets a comment that the user has just written."""
-    if not isinstance(comment := written.body, Comment):
+    if not isinstance(comment := new_comment.body, Comment):
         return ()
-    other = read_other_side(db, view, question, comment.about, name_of(written))
-    if other is None:
+    other_party = read_other_side(db, view, question, comment.about, name_of(new_comment))
+    if other_party is None:
         return ()
-    if other.go_between == view.me:
-        return (f"{other.name} does not get it",)
-    friend = view.name(other.go_between)[0]
-    if not comment.onward and other.crossing.obstacle is not ForwardingObstacle.CARRIER_LEFT:
-        return (f"{friend} gets it, and {other.name} does not",)
-    if other.problem:
-        return (f"{other.name} does not get it: {other.problem}",)
-    return (f"{friend}'s computer passes your words on, with your name, to {other.readers}",)
+    if other_party.go_between == view.me:
+        return (f"{other_party.name} does not get it",)
+    friend = view.name(other_party.go_between)[0]
+    if not comment.onward and other_party.crossing.obstacle is not ForwardingObstacle.CARRIER_LEFT:
+        return (f"{friend} gets it, and {other_party.name} does not",)
+    if other_party.problem:
+        return (f"{other_party.name} does not get it: {other_party.problem}",)
+    return (f"{friend}'s computer passes your words on, with your name, to {other_party.readers}",)

@@ -26,7 +26,7 @@ from pknd.storage.store.records.relayed import (
     vouching_for,
 )
 
-_AT_ONCE = 16
+_BATCH_SIZE = 16
 """Remarks relayed in one transaction, which takes some 10 ms."""
 _GATHER_SECONDS = 0.05
 """Delay before relaying. Records come in bursts, and sending the user's own goes first."""
@@ -50,39 +50,41 @@ class RemarkRelay:
         changed = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         while True:
             # Pending work is derived from the stored records, so a restart neither repeats nor loses any.
-            while await self._env.store.read(self._is_due):
+            while await self._env.store.read(self._has_pending_work):
                 await self._env.store.pause.wait()
-                written = await self._env.store.write(self._write)
-                if not written:
+                records = await self._env.store.write(self._write_batch)
+                if not records:
                     break
-                self._announce(written)
+                self._announce(records)
             await changed.wait(gather=_GATHER_SECONDS)
 
-    def _is_due(self, db: sqlite3.Connection) -> bool:
+    def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author
         return bool(due_remarks(db, me, most=1) or outdated_relays(db, me, most=1))
 
-    def _write(self, db: sqlite3.Connection) -> list[Record]:
+    def _write_batch(self, db: sqlite3.Connection) -> list[Record]:
         """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
         me, gate = self._env.keys.author, Gate(db, self._env, self._people.view)
-        for due in due_remarks(db, me, most=_AT_ONCE):
-            self._pass_on(db, gate, due)
-        for outdated in outdated_relays(db, me, most=_AT_ONCE):
+        for pending in due_remarks(db, me, most=_BATCH_SIZE):
+            self._forward(db, gate, pending)
+        for outdated in outdated_relays(db, me, most=_BATCH_SIZE):
             retraction = outdated.retraction
             if retraction is not None and not is_passed_on(db, me, retraction.record.id):
-                self._pass_on(db, gate, retraction)
+                self._forward(db, gate, retraction)
             record = sign_draft(self._env, retraction_draft(outdated.audience, outdated.id))
-            if not (outcome := gate.store(record, older_keys=True)).removed:
+            if not (outcome := gate.store(record, use_older_keys=True)).removed:
                 raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
-        return gate.travelling
+        return gate.to_announce
 
-    def _pass_on(self, db: sqlite3.Connection, gate: Gate, due: Due) -> None:
-        extra = carried(due.record, vouching_for(db, due.record))
+    def _forward(self, db: sqlite3.Connection, gate: Gate, pending: Due) -> None:
+        extra = carried(pending.record, vouching_for(db, pending.record))
         # It is planned inside its transaction.
-        draft = UnsignedRecord(KIND, due.audience, due.item, (), extra, due.record.expires, preconditions=())
+        draft = UnsignedRecord(
+            KIND, pending.audience, pending.item, (), extra, pending.record.expires, preconditions=()
+        )
         record = sign_draft(self._env, draft)
         if opened(record.block) is None:
             # Readers would keep it without effect, and the next look would write it again.
-            log.event("remarks.not_passed_on", LogLevel.WARNING, remark=cid_text(due.record.id))
+            log.event("remarks.not_passed_on", LogLevel.WARNING, remark=cid_text(pending.record.id))
         else:
             gate.store(record)

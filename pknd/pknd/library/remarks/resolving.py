@@ -21,17 +21,21 @@ _MAX_THREAD_DEPTH = 1000
 
 def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> list[Record]:
     """List the valid "resolved" and "reopened" replies in the thread that starts with the comment `first`."""
-    name = name_of(first)
+    thread_id = name_of(first)
     return [
-        one
-        for one in marked_replies(db, first.item_id, name)
-        if isinstance(one.body, Comment)
-        and (one.body.mark in THREAD_MARK_TEXTS and one.body.about == name and one.author not in view.blocked)
+        reply
+        for reply in marked_replies(db, first.item_id, thread_id)
+        if isinstance(reply.body, Comment)
+        and (
+            reply.body.mark in THREAD_MARK_TEXTS
+            and reply.body.about == thread_id
+            and reply.author not in view.blocked
+        )
         and (
             first.audience is not None
-            or one.author in (first.author, view.me)
-            or one.author in view.neighbours
-            or one.author == state_of(db, first.item_id).owner
+            or reply.author in (first.author, view.me)
+            or reply.author in view.neighbours
+            or reply.author == state_of(db, first.item_id).owner
         )
     ]
 
@@ -40,12 +44,12 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
     """Find the first comment of a comment's thread. Raises DomainError for a suggestion or a non-comment."""
     first = None
     for _ in range(_MAX_THREAD_DEPTH):
-        held = get(db, comment) or edited_comment(db, comment, comment)
-        if held is None or not isinstance(body := held.record.body, Comment):
+        stored = get(db, comment) or edited_comment(db, comment, comment)
+        if stored is None or not isinstance(body := stored.record.body, Comment):
             break
         if body.patch is not None:
             raise DomainError(ErrorCode.CONFLICT, "a suggestion cannot be resolved", "accept or decline it")
-        first, comment = held.record, body.about
+        first, comment = stored.record, body.about
     if first is None:
         raise DomainError(
             ErrorCode.CONFLICT, "only a comment can be resolved or reopened", "name the comment"
@@ -53,9 +57,9 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
     return first
 
 
-def followed(marks: list[Record]) -> tuple[Cid, ...]:
+def latest_mark_ids(marks: list[Record]) -> tuple[Cid, ...]:
     """Return the ids of the latest "resolved" or "reopened" replies among a comment thread's `marks`.
 
     The next such reply lists these ids as its predecessors, so it overrides them even if clocks are wrong.
     """
-    return tuple(sorted(one.id for one in current_marks(marks)[: limits.REPLACES]))
+    return tuple(sorted(mark.id for mark in current_marks(marks)[: limits.REPLACES]))

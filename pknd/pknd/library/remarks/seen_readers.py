@@ -10,7 +10,7 @@ from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base.errors import DomainError
-from pknd.library.links.targets import named_item
+from pknd.library.links.targets import item_id_in_link
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -19,7 +19,7 @@ from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import state_of
 
-_WRITING_MS = 12 * 3600 * 1000
+_MAX_WRITING_MS = 12 * 3600 * 1000
 """Longest time that an editor is assumed to stay open."""
 
 
@@ -38,29 +38,33 @@ class ReadersChangedError(DomainError):
         )
 
 
-def check_readers(
+def check_readers_unchanged(
     db: sqlite3.Connection,
     view: PeopleView,
     item: Cid,
-    shown: Sequence[str],
+    shown_ids: Sequence[str],
     *,
-    typed: str = "",
+    typed_ref: str = "",
     now: int = 0,
 ) -> None:
-    """Raise ReadersChangedError if an item's audience has changed since the user read the versions `shown`.
+    """Raise ReadersChangedError if an item's audience has changed since the user read the versions
+    `shown_ids`.
 
-    Older clients leave `shown` empty. The check then goes by `typed`, the id or title that the user entered.
+    Older clients leave `shown_ids` empty. The check then goes by `typed_ref`, the id or title that the user
+    entered.
     """
     state = state_of(db, present_id(db, item))
-    seen = [cid for one in shown if (cid := named_item(f"pkn:{one}"))]
-    if state.item != item or (seen and state.earlier_items and not _has_any(db, item, seen)):
+    seen_versions = [cid for version_id in shown_ids if (cid := item_id_in_link(f"pkn:{version_id}"))]
+    if state.item != item or (
+        seen_versions and state.earlier_items and not _has_any_version(db, item, seen_versions)
+    ):
         code = ErrorCode.CONFLICT
     elif (
-        typed
-        and not seen
+        typed_ref
+        and not seen_versions
         and state.earlier_items
-        and not _names(db, typed, item)
-        and _just_widened(db, view, item, now)
+        and not _is_id_of_item(db, typed_ref, item)
+        and _was_recently_widened(db, view, item, now)
     ):
         code = ErrorCode.WIDENS
     else:
@@ -68,32 +72,38 @@ def check_readers(
     raise ReadersChangedError(code, state.item, readers_in_words(view, state.audience or PUBLIC))
 
 
-def _has_any(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool:
-    held = (one.record.item_id for cid in versions if (one := get(db, cid)))
-    return item in versions or item in held or not dropped_versions(db, item).isdisjoint(versions)
+def _has_any_version(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool:
+    item_ids = (stored.record.item_id for cid in versions if (stored := get(db, cid)))
+    return item in versions or item in item_ids or not dropped_versions(db, item).isdisjoint(versions)
 
 
-def _names(db: sqlite3.Connection, typed: str, item: Cid) -> bool:
-    """Tell whether the user's input `typed` is the id, or an id prefix, of `item` or one of its records.
+def _is_id_of_item(db: sqlite3.Connection, typed_ref: str, item: Cid) -> bool:
+    """Tell whether the user's input `typed_ref` is the id, or an id prefix, of `item` or one of its records.
 
     An item gets a new id when its audience changes, so a match shows that the user means the new audience.
     """
-    start = "bafyrei" + split_version(typed)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
+    id_prefix = "bafyrei" + split_version(typed_ref)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
     rows = db.execute("SELECT ?1 UNION ALL SELECT id FROM record WHERE item = ?1", (item,)).fetchall()
-    return any(cid_text(cid).startswith(start) for (cid,) in rows)
+    return any(cid_text(cid).startswith(id_prefix) for (cid,) in rows)
 
 
-def _just_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, now: int) -> bool:
+def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, now: int) -> bool:
     """Tell whether another person widened an item's audience recently, maybe as the user wrote a remark."""
     audience = state_of(db, item).audience or PUBLIC
-    earlier = [state_of(db, old) for old in earlier_items(db, item)]
+    old_states = [state_of(db, old_item) for old_item in earlier_items(db, item)]
     # A retracted item has no audience left. An item that was never held had no reader on this machine.
     is_wider = any(
-        widens(one.audience or PUBLIC, audience, view) if one.kind else _is_retracted(db, one.item)
-        for one in earlier
+        widens(old_state.audience or PUBLIC, audience, view)
+        if old_state.kind
+        else _is_retracted(db, old_state.item)
+        for old_state in old_states
     )
-    first = get(db, first_held(db, item)) if is_wider else None
-    return first is not None and first.record.author != view.me and now - first.received < _WRITING_MS
+    first_version = get(db, first_held(db, item)) if is_wider else None
+    return (
+        first_version is not None
+        and first_version.record.author != view.me
+        and now - first_version.received < _MAX_WRITING_MS
+    )
 
 
 def _is_retracted(db: sqlite3.Connection, item: Cid) -> bool:

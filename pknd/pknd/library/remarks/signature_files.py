@@ -21,7 +21,7 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.sign_offs import device_record
 
-_TITLE_CHARS = 60
+_MAX_TITLE_CHARS = 60
 
 
 def public_name(view: PeopleView, circle: str | None, author: AuthorId) -> str:
@@ -30,46 +30,48 @@ def public_name(view: PeopleView, circle: str | None, author: AuthorId) -> str:
     return (None if team is None else team.names.get(author)) or view.names.get(author, "")
 
 
-def file_name(title: str, ending: str) -> str:
+def export_file_name(title: str, ending: str) -> str:
     words = "".join(char if category(char)[0] in "LMN" else " " for char in title).split()
-    return f"{' '.join(words)[:_TITLE_CHARS].strip()} - {ending}"
+    return f"{' '.join(words)[:_MAX_TITLE_CHARS].strip()} - {ending}"
 
 
-def check_size(versions: Iterable[Record]) -> None:
-    total = sum(payload.size for one in versions if (payload := body_of(one).payload))
+def check_content_size(versions: Iterable[Record]) -> None:
+    total = sum(payload.size for version in versions if (payload := body_of(version).payload))
     if total > MAX_CONTENT_BYTES:
         message = f"the content has {size(total)}, and a file of signatures holds {size(MAX_CONTENT_BYTES)}"
         raise DomainError(ErrorCode.TOO_LARGE, message, "export the table")
 
 
-def signature_file(
+def build_signature_file(
     db: sqlite3.Connection,
     env: Environment,
     view: PeopleView,
     versions: Sequence[Record],
-    said: Iterable[SignOff],
+    sign_offs: Iterable[SignOff],
 ) -> bytes:
     """Write the sign-offs on `versions`. Raises DomainError if this machine lacks a part."""
-    check_size(versions)
+    check_content_size(versions)
     keys, circle, marks = (
         env.keys,
         versions[0].audience,
-        [one.record for one in sorted(said, key=sign_off_sort_key)],
+        [sign_off.record for sign_off in sorted(sign_offs, key=sign_off_sort_key)],
     )
-    signing = [(one.author, one.by) for one in (*versions, *marks)]
+    signers = [(record.author, record.by) for record in (*versions, *marks)]
     devices = []
-    for author, device in dict.fromkeys([*signing, (keys.author, keys.device)]):
-        if (joining := device_record(db, author, device)) is None:
+    for author, device in dict.fromkeys([*signers, (keys.author, keys.device)]):
+        if (device_proof := device_record(db, author, device)) is None:
             message = f"this machine lacks the record of a machine of {view.name(author)[0]}"
             raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and try again")
-        devices.append(joining)
-    names = {one.author: public_name(view, circle, one.author) for one in marks}
-    lines = proof_lines([(one, _content(db, env, one)) for one in versions], marks, devices, names)
+        devices.append(device_proof)
+    names = {mark.author: public_name(view, circle, mark.author) for mark in marks}
+    lines = proof_lines(
+        [(version, _read_content(db, env, version)) for version in versions], marks, devices, names
+    )
     name = public_name(view, circle, keys.author)
     return seal_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
 
 
-def _content(db: sqlite3.Connection, env: Environment, version: Record) -> bytes | None:
+def _read_content(db: sqlite3.Connection, env: Environment, version: Record) -> bytes | None:
     if (payload := body_of(version).payload) is None:
         return None
     try:

@@ -25,9 +25,9 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.sign_offs.marks import sign_off_sort_key
 from pkn_protocol.sign_offs.proof import PROOF_SUFFIX
 from pknd.base.errors import DomainError
-from pknd.library.remarks.signature_files import check_size, file_name, signature_file
-from pknd.library.sign_offs.ledger import Ledger
-from pknd.library.versions.item_text import held_versions, wording_for
+from pknd.library.remarks.signature_files import build_signature_file, check_content_size, export_file_name
+from pknd.library.sign_offs.ledger import SignOffLedger
+from pknd.library.versions.item_text import load_versions, plan_version_merge
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -37,109 +37,138 @@ _COLUMNS = (
 )
 
 
-def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
+def export_table(record: SignOffRecord, ledger: SignOffLedger) -> Exported:
     """Build a CSV table with a row for each person and each approval. A BOM makes Excel read it as UTF-8."""
-    request, names = record.request, {one.person.author: one.name for one in record.signers}
-    people = [*(one.record.author for one in ledger.approvals), *(one.first.asker for one in ledger.requests)]
-    names |= {ledger.person(one).author: ledger.public_name(one) for one in people}
-    asked = ("", "") if request is None else (_as_text(names[request.asker.author]), request.due or "")
-    about = (_as_text(record.circle), *asked)
+    request, names = record.request, {signer.person.author: signer.name for signer in record.signers}
+    people = [
+        *(approval.record.author for approval in ledger.approvals),
+        *(read_request.first.asker for read_request in ledger.requests),
+    ]
+    names |= {ledger.describe_person(author).author: ledger.public_name(author) for author in people}
+    request_cells = (
+        ("", "") if request is None else (_escape_cell(names[request.asker.author]), request.due or "")
+    )
+    common_cells = (_escape_cell(record.circle), *request_cells)
 
     @cache
     def title(text: SignedText) -> str:
         """Return the title that the signed versions had, because any writer can rename the page later."""
-        held = held_versions(ledger.db, list(map(parse_cid, text.versions))) if text.numbers else []
-        return _as_text(wording_for(ledger.db, held).title)
+        versions = load_versions(ledger.db, list(map(parse_cid, text.versions))) if text.numbers else []
+        return _escape_cell(plan_version_merge(ledger.db, versions).title)
 
-    def row(key: str, state: str, signed: Signature | None) -> tuple[str, ...]:
-        name = _as_text(names[key])
-        if signed is None:
-            return (name, state, "", "", "", _as_text(record.title), *about, key, "", "")
-        times = _utc(signed.time), _utc(signed.received)
+    def row(key: str, state: str, signature: Signature | None) -> tuple[str, ...]:
+        name = _escape_cell(names[key])
+        if signature is None:
+            return (name, state, "", "", "", _escape_cell(record.title), *common_cells, key, "", "")
+        times = _format_utc(signature.time), _format_utc(signature.received)
         return (
             name,
             state,
             *times,
-            signed.text.words,
-            title(signed.text),
-            *about,
+            signature.text.words,
+            title(signature.text),
+            *common_cells,
             key,
-            " ".join(signed.text.versions),
-            signed.id,
+            " ".join(signature.text.versions),
+            signature.id,
         )
 
-    written = io.StringIO()
-    table = csv.writer(written, quoting=csv.QUOTE_ALL)
+    buffer = io.StringIO()
+    table = csv.writer(buffer, quoting=csv.QUOTE_ALL)
     table.writerow(_COLUMNS)
-    for one in record.signers:
-        state = "signed" if one.signature else "cannot open it" if one.state == SHUT_OUT else "not signed"
-        table.writerow(row(one.person.author, state + " (has left)" * one.has_left, one.signature))
-    table.writerows(row(one.by.author, "approved", one) for one in record.approvals)
-    signatures = sum(one.signature is not None for one in record.signers)
-    name = file_name(record.title, "read by.csv")
+    for signer in record.signers:
+        state = (
+            "signed" if signer.signature else "cannot open it" if signer.state == SHUT_OUT else "not signed"
+        )
+        table.writerow(row(signer.person.author, state + " (has left)" * signer.has_left, signer.signature))
+    table.writerows(row(approval.by.author, "approved", approval) for approval in record.approvals)
+    signature_count = sum(signer.signature is not None for signer in record.signers)
+    name = export_file_name(record.title, "read by.csv")
     return Exported(
-        name, "\ufeff" + written.getvalue(), TABLE_REVEALS, signatures, approvals=len(record.approvals)
+        name, "\ufeff" + buffer.getvalue(), TABLE_REVEALS, signature_count, approvals=len(record.approvals)
     )
 
 
-def _as_text(name: str) -> str:
+def _escape_cell(cell: str) -> str:
     """Keep a spreadsheet from reading a name as a formula, a number or a date."""
-    name = "".join(" " if category(char) in ("Cc", "Zl", "Zp") else char for char in name).strip()
+    cell = "".join(" " if category(char) in ("Cc", "Zl", "Zp") else char for char in cell).strip()
     # A spreadsheet that parts cells at semicolons begins a new one after each.
-    name = re.sub(r";(?=[\s\"]*[=+@-])", ";'", name)
+    cell = re.sub(r";(?=[\s\"]*[=+@-])", ";'", cell)
     # A word before numbers may be a month, in any language.
-    is_text = not name or (
-        name[0].isalpha() and not re.fullmatch(r"(?i)true|false|[^\W\d]+\W*\d[\W\d]*", name)
+    is_text = not cell or (
+        cell[0].isalpha() and not re.fullmatch(r"(?i)true|false|[^\W\d]+\W*\d[\W\d]*", cell)
     )
-    return name if is_text else f"'{name}"
+    return cell if is_text else f"'{cell}"
 
 
-def _utc(time_ms: int) -> str:
+def _format_utc(time_ms: int) -> str:
     return f"{datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms):%Y-%m-%d %H:%M:%S}"
 
 
-def signed_versions(ledger: Ledger, named: set[str]) -> list[StoredRecord]:
+def choose_signed_versions(ledger: SignOffLedger, version_ids: set[str]) -> list[StoredRecord]:
     """Choose which signed text of an item to export, and return the versions that it is merged from.
 
-    These must include the version ids in `named`. If `named` is empty, choose the latest signed text.
+    These must include the version ids in `version_ids`. If `version_ids` is empty, choose the latest signed
+    text.
     """
     ledger.check_may_see()
     bases = [
-        set(one.base)
-        for one in sorted(ledger.marks(READ) + ledger.approvals, key=sign_off_sort_key, reverse=True)
+        set(sign_off.base)
+        for sign_off in sorted(
+            ledger.list_marks(READ) + ledger.approvals, key=sign_off_sort_key, reverse=True
+        )
     ]
-    fitting = [one for one in bases if named <= set(map(cid_text, one))]
-    if not fitting:
-        raise DomainError(ErrorCode.CONFLICT, f"nobody has signed {'this version' if named else 'it yet'}")
-    latest = max(fitting, key=lambda one: max(ledger.text(one).numbers, default=0))
-    base = min(fitting, key=len) if named else latest
-    held = [one for one in held_versions(ledger.db, sorted(base)) if one.record.item_id == ledger.state.item]
-    if len(held) < len(base) or not all(one.record.is_item for one in held):
+    matching_bases = [candidate for candidate in bases if version_ids <= set(map(cid_text, candidate))]
+    if not matching_bases:
+        raise DomainError(
+            ErrorCode.CONFLICT, f"nobody has signed {'this version' if version_ids else 'it yet'}"
+        )
+    latest = max(
+        matching_bases, key=lambda candidate: max(ledger.describe_text(candidate).numbers, default=0)
+    )
+    base = min(matching_bases, key=len) if version_ids else latest
+    versions = [
+        version
+        for version in load_versions(ledger.db, sorted(base))
+        if version.record.item_id == ledger.state.item
+    ]
+    if len(versions) < len(base) or not all(version.record.is_item for version in versions):
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
             "the signed version was erased, or is not on this machine",
             "export the table",
         )
-    check_size(one.record for one in held)
-    return held
+    check_content_size(version.record for version in versions)
+    return versions
 
 
-def proof_of(env: Environment, ledger: Ledger, versions: list[StoredRecord]) -> Exported:
+def export_proof(env: Environment, ledger: SignOffLedger, versions: list[StoredRecord]) -> Exported:
     """Build the verifiable file of sign-offs on `versions`. Their contents must be on this machine."""
-    base = {one.record.id for one in versions}
-    every = ledger.marks(READ) + ledger.approvals
-    signatures = [one for one in every if set(one.base) == base]
-    firsts = [
-        one.first for one in ledger.requests if one.first.starts_request and set(one.first.base) == base
+    base = {version.record.id for version in versions}
+    all_sign_offs = ledger.list_marks(READ) + ledger.approvals
+    signatures = [sign_off for sign_off in all_sign_offs if set(sign_off.base) == base]
+    request_marks = [
+        request.first
+        for request in ledger.requests
+        if request.first.starts_request and set(request.first.base) == base
     ]
-    data = signature_file(ledger.db, env, ledger.view, [one.record for one in versions], signatures + firsts)
-    text = ledger.text(base)
-    others: set[frozenset[Cid]] = {frozenset(one.base) for one in every} - {frozenset(base)}
-    left_out = ", ".join(sorted({ledger.text(one).words for one in others}))
-    approvals = sum(set(one.base) == base for one in ledger.approvals)
-    reads, elsewhere = len(signatures) - approvals, len(ledger.approvals) - approvals
-    missing = tally(len(every) - len(signatures) - elsewhere, elsewhere)
-    warning = f"{missing} on other texts, not in this file: {left_out}"
+    data = build_signature_file(
+        ledger.db, env, ledger.view, [version.record for version in versions], signatures + request_marks
+    )
+    text = ledger.describe_text(base)
+    other_bases: set[frozenset[Cid]] = {frozenset(sign_off.base) for sign_off in all_sign_offs} - {
+        frozenset(base)
+    }
+    omitted_texts = ", ".join(sorted({ledger.describe_text(other_base).words for other_base in other_bases}))
+    approval_count = sum(set(approval.base) == base for approval in ledger.approvals)
+    read_count, other_approval_count = (
+        len(signatures) - approval_count,
+        len(ledger.approvals) - approval_count,
+    )
+    omitted_summary = tally(len(all_sign_offs) - len(signatures) - other_approval_count, other_approval_count)
+    warning = f"{omitted_summary} on other texts, not in this file: {omitted_texts}"
     title = getattr(versions[0].record.body, "title", "")
-    file = file_name(title, f"signatures on {text.words}{PROOF_SUFFIX}")
-    return Exported(file, data.decode(), FILE_REVEALS, reads, text, (warning,) if others else (), approvals)
+    file = export_file_name(title, f"signatures on {text.words}{PROOF_SUFFIX}")
+    return Exported(
+        file, data.decode(), FILE_REVEALS, read_count, text, (warning,) if other_bases else (), approval_count
+    )

@@ -38,8 +38,8 @@ from pkn_protocol.sign_offs.marks import (
 from pkn_protocol.teams.team import readers_of
 from pknd.base.errors import DomainError
 from pknd.library.remarks.signature_files import public_name
-from pknd.library.remarks.verdicts import origins_of
-from pknd.library.versions.item_text import held_versions, text_of
+from pknd.library.remarks.verdicts import find_text_origins
+from pknd.library.versions.item_text import load_versions, merge_version_texts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.admins import has_admin_right
@@ -49,8 +49,11 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
 
-class Ledger:
-    """Reader of one item's sign-offs in one transaction. `shown` has the ids of the displayed versions."""
+class SignOffLedger:
+    """Reader of one item's sign-offs in one transaction.
+
+    `shown_ids` has the ids of the displayed versions.
+    """
 
     def __init__(
         self,
@@ -58,267 +61,326 @@ class Ledger:
         files: BlockFiles,
         view: PeopleView,
         item: Cid,
-        shown: Collection[Cid] = (),
+        shown_ids: Collection[Cid] = (),
     ) -> None:
         self.db, self.view, self._files = db, view, files
         self.state = state = state_of(db, item)
         self.circle = view.circles.get(state.circle or "")
         self.members = view.members(state.circle or "")
         self.is_admin = self.circle is not None and view.me in self.circle.admins
-        self.present = state.text_merge.merged or state.heads[:1]
-        self.is_open = self.circle is not None and bool(state.heads) and not state.is_trashed
-        self._shown = shown or self.present
-        self._held: dict[Cid, StoredRecord] = {}
+        self.current_ids = state.text_merge.merged or state.heads[:1]
+        self.is_signable = self.circle is not None and bool(state.heads) and not state.is_trashed
+        self._shown_ids = shown_ids or self.current_ids
+        self._stored_by_id: dict[Cid, StoredRecord] = {}
         self._texts: dict[frozenset[Cid], SignedText] = {}
 
-    def marks(self, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None) -> list[SignOff]:
+    def list_marks(
+        self, mark: str, *, author: AuthorId | None = None, request_id: Cid | None = None
+    ) -> list[SignOff]:
         """List the item's sign-offs of one type (`mark`), such as READ or APPROVED, oldest first."""
         if self.state.circle is None:
             return []
-        held = marked(self.db, self.state.item, mark, author=author, naming=naming)
-        self._held |= {one.record.id: one for one in held}
-        found = (parse_sign_off(one.record) for one in held if one.record.audience == self.state.circle)
-        return sorted(filter(None, found), key=sign_off_sort_key)
+        comments = marked(self.db, self.state.item, mark, author=author, naming=request_id)
+        self._stored_by_id |= {comment.record.id: comment for comment in comments}
+        sign_offs = (
+            parse_sign_off(comment.record)
+            for comment in comments
+            if comment.record.audience == self.state.circle
+        )
+        return sorted(filter(None, sign_offs), key=sign_off_sort_key)
 
     @cached_property
     def requests(self) -> list[SignOffRequest]:
-        asking = self.marks(PLEASE_READ)
-        ending = self.marks(REQUEST_ENDED) if asking else []
-        found = find_requests(asking + ending, partial(has_admin_right, self.db))
-        return [one for one in found if one.first.asker not in self.view.blocked]
+        request_marks = self.list_marks(PLEASE_READ)
+        end_marks = self.list_marks(REQUEST_ENDED) if request_marks else []
+        requests = find_requests(request_marks + end_marks, partial(has_admin_right, self.db))
+        return [request for request in requests if request.first.asker not in self.view.blocked]
 
     @cached_property
     def open_requests(self) -> list[SignOffRequest]:
-        return [one for one in self.requests if one.ended_by is None] if self.is_open else []
+        return [request for request in self.requests if request.ended_by is None] if self.is_signable else []
 
     @cached_property
     def approvals(self) -> list[SignOff]:
-        return [one for one in self.marks(APPROVED) if has_admin_right(self.db, one.record)]
+        return [
+            approval for approval in self.list_marks(APPROVED) if has_admin_right(self.db, approval.record)
+        ]
 
     @cached_property
     def own_reads(self) -> list[SignOff]:
-        return self.marks(READ, author=self.view.me)
+        return self.list_marks(READ, author=self.view.me)
 
     @property
     def may_ask(self) -> bool:
-        return self.is_open and self.state.kind != "question" and self.view.me not in readers_of(self.circle)
+        return (
+            self.is_signable and self.state.kind != "question" and self.view.me not in readers_of(self.circle)
+        )
 
-    def manages(self, request: SignOffRequest) -> bool:
+    def can_manage(self, request: SignOffRequest) -> bool:
         return self.is_admin or request.first.asker == self.view.me
 
-    def waits(self, request: SignOffRequest) -> bool:
-        is_open = self.is_open and request.ended_by is None and request.is_addressed_to(self.view.me)
-        return is_open and not any(request.request_id in one.answers for one in self.own_reads)
+    def is_awaiting_user(self, request: SignOffRequest) -> bool:
+        is_open = self.is_signable and request.ended_by is None and request.is_addressed_to(self.view.me)
+        return is_open and not any(request.request_id in sign_off.answers for sign_off in self.own_reads)
 
-    def asked(self, request: SignOffRequest) -> set[AuthorId]:
-        return {one for one in self.members if request.is_addressed_to(one)}
+    def asked_members(self, request: SignOffRequest) -> set[AuthorId]:
+        return {member for member in self.members if request.is_addressed_to(member)}
 
-    def answers(self, request: SignOffRequest) -> dict[AuthorId, SignOff]:
+    def answers_to(self, request: SignOffRequest) -> dict[AuthorId, SignOff]:
         """Return the first signature of each person whom a read request asks, including former members."""
-        found = reversed(self.marks(READ, naming=request.request_id))
+        newest_first = reversed(self.list_marks(READ, request_id=request.request_id))
         return {
-            who: one
-            for one in found
-            if request.request_id in one.answers and request.is_addressed_to(who := one.record.author)
+            signer: sign_off
+            for sign_off in newest_first
+            if request.request_id in sign_off.answers
+            and request.is_addressed_to(signer := sign_off.record.author)
         }
 
-    def without_text(self, people: Iterable[AuthorId]) -> set[AuthorId]:
+    def members_without_key(self, people: Iterable[AuthorId]) -> set[AuthorId]:
         """Return the members among `people` who lack a key to decrypt the item's current text."""
-        scopes = {one.scope for one in held_versions(self.db, self.present)}
-        return {person for person, epochs in self._limits(people) if not scopes <= epochs}
+        scopes = {version.scope for version in load_versions(self.db, self.current_ids)}
+        return {person for person, epochs in self._readable_epochs(people) if not scopes <= epochs}
 
-    def shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
+    def members_shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
         """Return the members among `people` who cannot decrypt a read request or the item's current text."""
-        scopes = {self._held[one.record.id].scope for one in request.sign_offs}
-        blind = {person for person, epochs in self._limits(people) if scopes.isdisjoint(epochs)}
-        return blind | self.without_text(people)
+        scopes = {self._stored_by_id[sign_off.record.id].scope for sign_off in request.sign_offs}
+        without_request = {
+            person for person, epochs in self._readable_epochs(people) if scopes.isdisjoint(epochs)
+        }
+        return without_request | self.members_without_key(people)
 
-    def _limits(self, people: Iterable[AuthorId]) -> list[tuple[AuthorId, set[bytes]]]:
+    def _readable_epochs(self, people: Iterable[AuthorId]) -> list[tuple[AuthorId, set[bytes]]]:
         if (circle := self.circle) is None:
             return []
-        return [(one, set(circle.readable_by(one))) for one in people if not circle.has_past(one)]
+        return [(person, set(circle.readable_by(person))) for person in people if not circle.has_past(person)]
 
-    def chosen(self, typed: str | None, among: Iterable[SignOffRequest]) -> SignOffRequest | None:
-        """Find a read request by the id prefix `typed`, among the requests that the user manages.
+    def choose_request(
+        self, id_prefix: str | None, requests: Iterable[SignOffRequest]
+    ) -> SignOffRequest | None:
+        """Find a read request by the id prefix `id_prefix`, among the requests that the user manages.
 
-        Without `typed`, return the newest one, preferring open requests and then the user's own.
+        Without `id_prefix`, return the newest one, preferring open requests and then the user's own.
         """
-        found = [one for one in among if self.manages(one)]
-        if not typed:
+        candidates = [request for request in requests if self.can_manage(request)]
+        if not id_prefix:
             return min(
-                found, key=lambda one: (bool(one.ended_by), one.first.asker != self.view.me), default=None
+                candidates,
+                key=lambda request: (bool(request.ended_by), request.first.asker != self.view.me),
+                default=None,
             )
-        start = "bafyrei" + typed.lower().removeprefix("bafyrei")
-        if len(found := [one for one in found if cid_text(one.request_id).startswith(start)]) != 1:
-            raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{typed!r} names no request that you can use here")
-        return found[0]
+        full_prefix = "bafyrei" + id_prefix.lower().removeprefix("bafyrei")
+        if (
+            len(
+                candidates := [
+                    request for request in candidates if cid_text(request.request_id).startswith(full_prefix)
+                ]
+            )
+            != 1
+        ):
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{id_prefix!r} names no request that you can use here")
+        return candidates[0]
 
-    def person(self, author: AuthorId) -> Contributor:
+    def describe_person(self, author: AuthorId) -> Contributor:
         return Contributor(did_key(author), *self.view.name(author), own=author == self.view.me)
 
-    def people(self, authors: Iterable[AuthorId]) -> tuple[Contributor, ...]:
-        return tuple(sorted(map(self.person, authors), key=lambda one: one.author_name.casefold()))
+    def describe_people(self, authors: Iterable[AuthorId]) -> tuple[Contributor, ...]:
+        return tuple(
+            sorted(map(self.describe_person, authors), key=lambda person: person.author_name.casefold())
+        )
 
     def public_name(self, author: AuthorId) -> str:
         return public_name(self.view, self.state.circle, author)
 
-    def text(self, base: Collection[Cid]) -> SignedText:
+    def describe_text(self, base: Collection[Cid]) -> SignedText:
         if (key := frozenset(base)) not in self._texts:
-            held = [one for one in held_versions(self.db, key) if one.record.item_id == self.state.item]
-            numbers = sorted(number_of(self.db, one.record) for one in held)
+            versions = [
+                version
+                for version in load_versions(self.db, key)
+                if version.record.item_id == self.state.item
+            ]
+            numbers = sorted(number_of(self.db, version.record) for version in versions)
             self._texts[key] = SignedText(
                 tuple(map(cid_text, sorted(key))),
-                tuple(numbers) if len(held) == len(key) and all(numbers) else (),
-                key == set(self._shown) or self._is_restated(key),
+                tuple(numbers) if len(versions) == len(key) and all(numbers) else (),
+                key == set(self._shown_ids) or self._has_same_text(key),
             )
         return self._texts[key]
 
-    def _is_restated(self, base: Collection[Cid]) -> bool:
+    def _has_same_text(self, base: Collection[Cid]) -> bool:
         """Tell whether the signed versions (`base`) have the same text as the displayed versions.
 
         Only merges or moves may lie between them, no edits.
         """
-        if origins_of(self.db, base) != origins_of(self.db, self._shown):
+        if find_text_origins(self.db, base) != find_text_origins(self.db, self._shown_ids):
             return False
         # Any writer can call a version a join, so the words are compared.
-        words = self._words(base)
-        return words is not None and words == self._words(self._shown)
+        content = self._comparable_content(base)
+        return content is not None and content == self._comparable_content(self._shown_ids)
 
-    def _words(self, versions: Collection[Cid]) -> object:
-        held = held_versions(self.db, versions)
-        bodies = [one.record.body for one in held if isinstance(one.record.body, Item)]
+    def _comparable_content(self, versions: Collection[Cid]) -> object:
+        stored_versions = load_versions(self.db, versions)
+        bodies = [version.record.body for version in stored_versions if isinstance(version.record.body, Item)]
         if not bodies or len(bodies) < len(versions):
             return None
-        if (text := text_of(self.db, self._files, held)) is not None:
+        if (text := merge_version_texts(self.db, self._files, stored_versions)) is not None:
             return text.title, text.media_type, text.text, bodies[0].url
         return None if bodies[1:] else (bodies[0].title, bodies[0].payload, bodies[0].url)
 
-    def signature(self, record: Record) -> Signature:
+    def describe_signature(self, record: Record) -> Signature:
         body = record.body if isinstance(record.body, Comment) else Comment(record.id, "")
-        by, received = self.person(record.author), self._held[record.id].received
+        signer, received = self.describe_person(record.author), self._stored_by_id[record.id].received
         return Signature(
-            cid_text(record.id), by, body.mark or "", record.time, received, self.text(body.base)
+            cid_text(record.id), signer, body.mark or "", record.time, received, self.describe_text(body.base)
         )
 
-    def described(self, request: SignOffRequest) -> ReadRequest:
+    def describe_request(self, request: SignOffRequest) -> ReadRequest:
         first, newest = request.first, request.newest
-        found = ReadRequest(
+        description = ReadRequest(
             cid_text(request.request_id),
             cid_text(self.state.item),
             self.state.text_merge.title,
             "" if self.circle is None else self.circle.name,
-            self.person(first.asker),
+            self.describe_person(first.asker),
             first.record.time,
-            self.text(first.base),
-            self.people(newest.people),
+            self.describe_text(first.base),
+            self.describe_people(newest.people),
             newest.due,
             newest.note,
             None if request.ended_by is None else request.ended_by.record.time,
-            self.waits(request),
+            self.is_awaiting_user(request),
             request.last_reminder_time(self.view.me),
         )
-        return replace(found, manages=self.manages(request))
+        return replace(description, manages=self.can_manage(request))
 
-    def counted(self, request: SignOffRequest) -> ReadRequest:
+    def describe_with_counts(self, request: SignOffRequest) -> ReadRequest:
         """Describe a read request. If the user manages it, add how many people were asked and have signed."""
-        found = self.described(request)
-        if not found.manages:
-            return found
-        asked = self.asked(request)
-        missing = asked - self.answers(request).keys()
-        shut_out = self.people(self.shut_out(request, missing)) if request.ended_by is None else ()
-        return replace(found, asked=len(asked), signed=len(asked) - len(missing), shut_out=shut_out)
+        description = self.describe_request(request)
+        if not description.manages:
+            return description
+        asked = self.asked_members(request)
+        missing = asked - self.answers_to(request).keys()
+        shut_out = (
+            self.describe_people(self.members_shut_out(request, missing)) if request.ended_by is None else ()
+        )
+        return replace(description, asked=len(asked), signed=len(asked) - len(missing), shut_out=shut_out)
 
-    def _telling(self, records: Iterable[Record]) -> Signature | None:
+    def _pick_signature(self, records: Iterable[Record]) -> Signature | None:
         """Pick the signature to display: the newest on the displayed text, or else the newest of all."""
-        found = sorted(map(self.signature, records), key=lambda one: (one.text.is_current, one.time))
-        return found[-1] if found else None
+        signatures = sorted(
+            map(self.describe_signature, records),
+            key=lambda signature: (signature.text.is_current, signature.time),
+        )
+        return signatures[-1] if signatures else None
 
-    def standing(self) -> Standing:
-        confirmed = [
-            one for one in marked(self.db, self.state.item, STILL_TRUE, author=self.view.me) if one.shown
+    def status(self) -> Standing:
+        confirmations = [
+            verdict
+            for verdict in marked(self.db, self.state.item, STILL_TRUE, author=self.view.me)
+            if verdict.shown
         ]
-        self._held |= {one.record.id: one for one in confirmed}
-        own = self._telling(one.record for one in self.own_reads)
-        if own is None or not own.text.is_current:
-            based = [one.record for one in confirmed if getattr(one.record.body, "base", ())]
-            own = self._telling([*(one.record for one in self.own_reads), *based])
-        is_signed = self.is_admin and not self.requests and bool(self.approvals or self.marks(READ))
+        self._stored_by_id |= {verdict.record.id: verdict for verdict in confirmations}
+        own_signature = self._pick_signature(sign_off.record for sign_off in self.own_reads)
+        if own_signature is None or not own_signature.text.is_current:
+            with_base = [
+                verdict.record for verdict in confirmations if getattr(verdict.record.body, "base", ())
+            ]
+            own_signature = self._pick_signature(
+                [*(sign_off.record for sign_off in self.own_reads), *with_base]
+            )
+        is_signed = self.is_admin and not self.requests and bool(self.approvals or self.list_marks(READ))
         return Standing(
-            tuple(map(self.counted, self.open_requests)),
-            own,
-            self._telling(one.record for one in self.approvals),
+            tuple(map(self.describe_with_counts, self.open_requests)),
+            own_signature,
+            self._pick_signature(approval.record for approval in self.approvals),
             self.may_ask,
             self.may_ask and self.is_admin,
-            is_signed or any(map(self.manages, self.requests)),
+            is_signed or any(map(self.can_manage, self.requests)),
             is_signed or bool(self.requests or self.approvals or self.own_reads),
         )
 
     def check_may_see(self) -> None:
         if self.circle is None:
             raise DomainError(ErrorCode.CONFLICT, "only the pages and files of your teams have signatures")
-        if not (self.is_admin or any(map(self.manages, self.requests))):
+        if not (self.is_admin or any(map(self.can_manage, self.requests))):
             raise DomainError(ErrorCode.NOT_YOURS, "only the asker and the admins see who has read it")
 
-    def record(self, typed: str | None) -> SignOffRecord:
+    def build_report(self, id_prefix: str | None) -> SignOffRecord:
         self.check_may_see()
-        request, reads = self.chosen(typed, self.requests), self.marks(READ)
-        last = {one.record.author: one for one in reads}
-        signed = last if request is None else self.answers(request)
-        missing = set() if request is None else self.asked(request) - signed.keys()
-        shut_out = self.shut_out(request, missing) if request and request.ended_by is None else set()
+        request, reads = self.choose_request(id_prefix, self.requests), self.list_marks(READ)
+        latest_reads = {sign_off.record.author: sign_off for sign_off in reads}
+        signed = latest_reads if request is None else self.answers_to(request)
+        missing = set() if request is None else self.asked_members(request) - signed.keys()
+        shut_out = self.members_shut_out(request, missing) if request and request.ended_by is None else set()
         signers = [
             Signer(
-                self.person(who),
-                self.public_name(who),
-                SIGNED if who in signed else SHUT_OUT if who in shut_out else WAITING,
-                self.signature(signed[who].record) if who in signed else None,
-                self.signature(last[who].record) if who in last and who not in signed else None,
-                None if request is None else request.last_reminder_time(who),
-                who not in self.members,
+                self.describe_person(author),
+                self.public_name(author),
+                SIGNED if author in signed else SHUT_OUT if author in shut_out else WAITING,
+                self.describe_signature(signed[author].record) if author in signed else None,
+                self.describe_signature(latest_reads[author].record)
+                if author in latest_reads and author not in signed
+                else None,
+                None if request is None else request.last_reminder_time(author),
+                author not in self.members,
             )
-            for who in {*signed, *missing}
+            for author in {*signed, *missing}
         ]
         texts = dict.fromkeys(
-            self.text(one.base) for one in sorted(reads + self.approvals, key=sign_off_sort_key)[::-1]
+            self.describe_text(sign_off.base)
+            for sign_off in sorted(reads + self.approvals, key=sign_off_sort_key)[::-1]
         )
         return SignOffRecord(
             cid_text(self.state.item),
             self.state.text_merge.title,
             "" if self.circle is None else self.circle.name,
-            None if request is None else self.counted(request),
-            tuple(sorted(signers, key=lambda one: (one.person.author_name.casefold(), one.person.author))),
-            tuple(self.described(one) for one in self.requests if self.manages(one)),
-            tuple(self.signature(one.record) for one in reversed(self.approvals)),
+            None if request is None else self.describe_with_counts(request),
+            tuple(
+                sorted(
+                    signers, key=lambda signer: (signer.person.author_name.casefold(), signer.person.author)
+                )
+            ),
+            tuple(
+                self.describe_request(read_request)
+                for read_request in self.requests
+                if self.can_manage(read_request)
+            ),
+            tuple(self.describe_signature(approval.record) for approval in reversed(self.approvals)),
             tuple(texts),
         )
 
 
-def standing_of(
-    db: sqlite3.Connection, files: BlockFiles, view: PeopleView, item: Cid, shown: Collection[Cid]
+def read_sign_off_status(
+    db: sqlite3.Connection, files: BlockFiles, view: PeopleView, item: Cid, shown_ids: Collection[Cid]
 ) -> Standing | None:
-    """Return the sign-off status to display with the `shown` versions, or None if it is empty."""
-    found = Ledger(db, files, view, item, shown).standing()
-    return None if found == Standing() else found
+    """Return the sign-off status to display with the `shown_ids` versions, or None if it is empty."""
+    status = SignOffLedger(db, files, view, item, shown_ids).status()
+    return None if status == Standing() else status
 
 
-def to_read(db: sqlite3.Connection, files: BlockFiles, view: PeopleView) -> ToRead:
+def list_inbox_requests(db: sqlite3.Connection, files: BlockFiles, view: PeopleView) -> ToRead:
     """List the read requests for the user's inbox.
 
     These are the requests that the user has yet to sign, and the user's own that a member cannot decrypt.
     """
-    found = []
+    descriptions = []
     for item in asked_items(db):
-        ledger, askers = Ledger(db, files, view, item), set[AuthorId]()
+        ledger, askers = SignOffLedger(db, files, view, item), set[AuthorId]()
         for request in ledger.open_requests:
             # An admin stands in for an asker who has left.
             asker = request.first.asker
             is_own = asker == view.me or (ledger.is_admin and asker not in ledger.members)
-            if is_own and ledger.shut_out(request, ledger.asked(request)):
-                found.append(ledger.counted(request))
-            elif asker not in askers and ledger.waits(request):
+            if is_own and ledger.members_shut_out(request, ledger.asked_members(request)):
+                descriptions.append(ledger.describe_with_counts(request))
+            elif asker not in askers and ledger.is_awaiting_user(request):
                 # One signature answers them all, and nobody can fill an inbox from one page.
                 askers.add(asker)
-                found.append(ledger.described(request))
-    waiting = (one for one in found if one.waits or one.shut_out)
-    return ToRead(tuple(sorted(waiting, key=lambda one: (one.due is None, one.due, -one.time))))
+                descriptions.append(ledger.describe_request(request))
+    waiting = (read_request for read_request in descriptions if read_request.waits or read_request.shut_out)
+    return ToRead(
+        tuple(
+            sorted(
+                waiting,
+                key=lambda read_request: (read_request.due is None, read_request.due, -read_request.time),
+            )
+        )
+    )

@@ -7,51 +7,60 @@ from collections.abc import Collection
 from pkn_protocol.control.references import split_version
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Item
-from pknd.library.reading.read_marks import read_texts
-from pknd.library.sign_offs.ledger import Ledger
-from pknd.library.versions.item_text import held_versions
+from pknd.library.reading.read_marks import last_read_versions
+from pknd.library.sign_offs.ledger import SignOffLedger
+from pknd.library.versions.item_text import load_versions
 from pknd.storage.store.records.overview import CommentList
 
 _MAX_OWN_VERSIONS = 200
 
 
-def known_texts(ledger: Ledger) -> list[tuple[Cid, ...]]:
+def known_texts(ledger: SignOffLedger) -> list[tuple[Cid, ...]]:
     """List the texts of an item that the user last read on this machine, then the texts that the user signed.
 
     Each text is a tuple of version ids.
     """
-    read = [tuple(map(parse_cid, one)) for one in read_texts(ledger.db, cid_text(ledger.state.item))]
-    approved = [one for one in ledger.approvals if one.record.author == ledger.view.me]
-    return read + [one.base for one in reversed(approved + ledger.own_reads)]
+    read_ids = [
+        tuple(map(parse_cid, version_ids))
+        for version_ids in last_read_versions(ledger.db, cid_text(ledger.state.item))
+    ]
+    own_approvals = [approval for approval in ledger.approvals if approval.record.author == ledger.view.me]
+    return read_ids + [sign_off.base for sign_off in reversed(own_approvals + ledger.own_reads)]
 
 
-def knows_present(ledger: Ledger, now: int) -> bool:
+def has_seen_current_text(ledger: SignOffLedger, now: int) -> bool:
     """Tell whether the user has read the item's current text, or wrote every change since last reading it."""
     known = known_texts(ledger)
-    if any(ledger.text(one).is_current for one in known):
+    if any(ledger.describe_text(text_ids).is_current for text_ids in known):
         return True
     # An own version may have the words of a suggestion that was taken without a question.
-    if len(ledger.present) > 1 or CommentList(ledger.db, ledger.state.item, now=now).with_patches():
+    if len(ledger.current_ids) > 1 or CommentList(ledger.db, ledger.state.item, now=now).with_patches():
         return False
-    base = ledger.present
+    base = ledger.current_ids
     for _ in range(_MAX_OWN_VERSIONS):
-        if not base or any(set(base) == set(one) for one in known):
+        if not base or any(set(base) == set(text_ids) for text_ids in known):
             return True
-        if len(base) > 1 or not (held := held_versions(ledger.db, base)):
+        if len(base) > 1 or not (versions := load_versions(ledger.db, base)):
             return False
-        version = held[0].record
+        version = versions[0].record
         if version.author != ledger.view.me or not isinstance(version.body, Item) or version.body.writers:
             return False
         # A version also names some of its parents' parents.
-        earlier = {old for one in held_versions(ledger.db, version.replaces) for old in one.record.replaces}
-        base = tuple(one for one in version.replaces if one not in earlier)
+        ancestor_ids = {
+            ancestor_id
+            for parent in load_versions(ledger.db, version.replaces)
+            for ancestor_id in parent.record.replaces
+        }
+        base = tuple(parent_id for parent_id in version.replaces if parent_id not in ancestor_ids)
     return False
 
 
-def names_text(ref: str, item: Cid, versions: Collection[Cid]) -> bool:
+def is_exact_version_ref(ref: str, item: Cid, versions: Collection[Cid]) -> bool:
     """Tell whether the typed reference `ref` is the id, or id prefix, of the only version in `versions`.
 
     The item's own id does not count, because it can mean any version.
     """
-    start = "bafyrei" + split_version(ref)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
-    return len(versions) == 1 and all(one != item and cid_text(one).startswith(start) for one in versions)
+    id_prefix = "bafyrei" + split_version(ref)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
+    return len(versions) == 1 and all(
+        version_id != item and cid_text(version_id).startswith(id_prefix) for version_id in versions
+    )

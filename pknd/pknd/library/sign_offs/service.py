@@ -44,23 +44,23 @@ from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
-from pknd.library.editing.restating import restated
+from pknd.library.editing.restating import draft_current_text
 from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.preconditions import goes_on
+from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.references import find_item
-from pknd.library.remarks.seen_readers import check_readers
-from pknd.library.remarks.service import check_secret, checked_text
-from pknd.library.remarks.verdicts import base_of_mark, origins_of
-from pknd.library.sign_offs.exports import proof_of, signed_versions, table_of
-from pknd.library.sign_offs.ledger import Ledger, to_read
-from pknd.library.sign_offs.seen import known_texts, knows_present, names_text
+from pknd.library.remarks.seen_readers import check_readers_unchanged
+from pknd.library.remarks.service import check_no_secret, validate_text
+from pknd.library.remarks.verdicts import choose_mark_base, find_text_origins
+from pknd.library.sign_offs.exports import choose_signed_versions, export_proof, export_table
+from pknd.library.sign_offs.ledger import SignOffLedger, list_inbox_requests
+from pknd.library.sign_offs.seen import has_seen_current_text, is_exact_version_ref, known_texts
 from pknd.library.versions.editors import may_edit
-from pknd.library.versions.item_text import current_text, held_versions
-from pknd.library.versions.shown_text import fetch_versions
-from pknd.library.versions.texts import compared
+from pknd.library.versions.item_text import current_text, load_versions
+from pknd.library.versions.shown_text import fetch_merged_text
+from pknd.library.versions.texts import compare_in_thread
 from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -68,14 +68,14 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.drops import dropped_versions
 
 _T = TypeVar("_T")
-_FETCH_SECONDS = 30.0
-_NOTE_CHARS = 1_000
+_FETCH_TIMEOUT_SECONDS = 30.0
+_MAX_NOTE_CHARS = 1_000
 """Maximum length of the note in a read request. The note is shown above the page and in the inbox."""
-_CAUSES = (Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE)
+_INBOX_TOPICS = (Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE)
 
 
 @value_class
-class _Mark:
+class _SignOffDraft:
     """Contents of a sign-off record before it is signed and stored."""
 
     state: ItemState
@@ -86,7 +86,7 @@ class _Mark:
     people: tuple[AuthorId, ...] = ()
 
 
-class SignOffs:
+class SignOffService:
     def __init__(
         self,
         env: Environment,
@@ -98,102 +98,128 @@ class SignOffs:
         self._publisher = publisher
         self._contents = contents
         self._clock_warning = clock_warning
-        self._to_read = Memo(1)
+        self._inbox_cache = Memo(1)
         # A double click must find the first click's record.
-        self._writing = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
 
-    async def to_read(self) -> ToRead:
+    async def inbox_requests(self) -> ToRead:
         """List the read requests for the inbox. The list is cached, because every view shows its count."""
         store = self._env.store
-        slot: Slot[ToRead] = self._to_read.slot(None, stamp=store.changes.count(*_CAUSES))
+        slot: Slot[ToRead] = self._inbox_cache.slot(None, stamp=store.changes.count(*_INBOX_TOPICS))
         return slot.value or slot.keep(
-            await store.read(partial(to_read, files=store.files, view=self._publisher.people))
+            await store.read(partial(list_inbox_requests, files=store.files, view=self._publisher.people))
         )
 
     async def members(self, ref: str) -> tuple[Contributor, ...]:
         """List the people who can be asked to read an item."""
-        return await self._read(ref, lambda ledger: ledger.people(ledger.members))
+        return await self._query_ledger(ref, lambda ledger: ledger.describe_people(ledger.members))
 
-    async def record(self, ref: str, choice: RequestChoice) -> SignOffRecord:
-        return await self._read(ref, lambda ledger: ledger.record(choice.request))
+    async def report(self, ref: str, choice: RequestChoice) -> SignOffRecord:
+        return await self._query_ledger(ref, lambda ledger: ledger.build_report(choice.request))
 
-    async def table(self, ref: str, choice: RequestChoice) -> Exported:
-        return await self._read(ref, lambda ledger: table_of(ledger.record(choice.request), ledger))
+    async def export_table(self, ref: str, choice: RequestChoice) -> Exported:
+        return await self._query_ledger(
+            ref, lambda ledger: export_table(ledger.build_report(choice.request), ledger)
+        )
 
-    async def proof(self, ref: str, wanted: ProofRequest) -> Exported:
-        """Export the signatures on one text, chosen by `wanted.version` or by a `ref` like `ITEM@3`."""
-        named = set((wanted.version or "").split())
-        if not named:
-            named = set(map(cid_text, await self._read(ref, lambda ledger: _named_version(ledger, ref))))
-        versions = await self._read(ref, lambda ledger: signed_versions(ledger, named))
-        for one in versions:
-            if getattr(one.record.body, "payload", None):
-                await self._contents.need(one, _FETCH_SECONDS)
-        return await self._read(ref, lambda ledger: proof_of(self._env, ledger, versions))
+    async def export_proof(self, ref: str, request: ProofRequest) -> Exported:
+        """Export the signatures on one text, chosen by `request.version` or by a `ref` like `ITEM@3`."""
+        version_ids = set((request.version or "").split())
+        if not version_ids:
+            version_ids = set(
+                map(cid_text, await self._query_ledger(ref, lambda ledger: _named_version(ledger, ref)))
+            )
+        versions = await self._query_ledger(ref, lambda ledger: choose_signed_versions(ledger, version_ids))
+        for version in versions:
+            if getattr(version.record.body, "payload", None):
+                await self._contents.require(version, _FETCH_TIMEOUT_SECONDS)
+        return await self._query_ledger(ref, lambda ledger: export_proof(self._env, ledger, versions))
 
-    async def changes(self, ref: str, wanted: SinceRequest) -> ChangesSince:
+    async def changes_since_signed(self, ref: str, request: SinceRequest) -> ChangesSince:
         """Return the diff from the text that the user signed or marked "Still true" to the current text.
 
-        With `wanted.approved`, start from the text that an admin approved instead.
+        With `request.approved`, start from the text that an admin approved instead.
         """
         store = self._env.store
-        standing, state = await self._read(ref, lambda ledger: (ledger.standing(), ledger.state))
-        if (signature := standing.approval if wanted.approved else standing.own) is None:
-            nothing = "no admin has approved it" if wanted.approved else "you have not signed or confirmed it"
-            raise DomainError(ErrorCode.CONFLICT, nothing)
+        status, state = await self._query_ledger(ref, lambda ledger: (ledger.status(), ledger.state))
+        if (signature := status.approval if request.approved else status.own) is None:
+            message = (
+                "no admin has approved it" if request.approved else "you have not signed or confirmed it"
+            )
+            raise DomainError(ErrorCode.CONFLICT, message)
         texts = []
         for ids in (list(map(parse_cid, signature.text.versions)), state.text_merge.merged):
-            held = await store.read(partial(held_versions, ids=ids))
-            is_whole = len(held) == len(ids) and all(one.record.item_id == state.item for one in held)
-            text = await fetch_versions(store, self._contents, held, _FETCH_SECONDS) if is_whole else None
+            versions = await store.read(partial(load_versions, ids=ids))
+            is_complete_set = len(versions) == len(ids) and all(
+                version.record.item_id == state.item for version in versions
+            )
+            text = (
+                await fetch_merged_text(store, self._contents, versions, _FETCH_TIMEOUT_SECONDS)
+                if is_complete_set
+                else None
+            )
             if text is None:
                 raise DomainError(ErrorCode.NO_PAYLOAD, "a version is no text, or is not on this computer")
             texts.append(text.text)
-        diff = await compared(partial(unified_diff, texts[0], texts[1], (signature.text.words, "now")))
+        diff = await compare_in_thread(
+            partial(unified_diff, texts[0], texts[1], (signature.text.words, "now"))
+        )
         return ChangesSince(
             cid_text(state.item), signature, diff, tuple(map(cid_text, state.text_merge.merged))
         )
 
-    async def to_sign(self, ref: str) -> TextToSign:
+    async def find_text_to_sign(self, ref: str) -> TextToSign:
         """Find the text that the user would sign with `ref`, and tell whether the user knows that text.
 
         The user knows it after reading it, writing it, or naming its exact version in `ref`.
         """
         now = self._env.now()
 
-        def work(ledger: Ledger) -> TextToSign:
-            item, base = ledger.state.item, _base(ledger, ref, ())
-            is_named = bool(_named_version(ledger, ref)) or names_text(ref, item, base)
-            others = (ledger.text(one) for one in known_texts(ledger) if set(one) != set(base))
-            is_known = is_named or knows_present(ledger, now)
-            return TextToSign(cid_text(item), ledger.text(base), is_known, next(others, None))
+        def describe(ledger: SignOffLedger) -> TextToSign:
+            item, base = ledger.state.item, _versions_to_sign(ledger, ref, ())
+            is_named = bool(_named_version(ledger, ref)) or is_exact_version_ref(ref, item, base)
+            other_texts = (
+                ledger.describe_text(text_ids)
+                for text_ids in known_texts(ledger)
+                if set(text_ids) != set(base)
+            )
+            is_known = is_named or has_seen_current_text(ledger, now)
+            return TextToSign(cid_text(item), ledger.describe_text(base), is_known, next(other_texts, None))
 
-        return await self._read(ref, work)
+        return await self._query_ledger(ref, describe)
 
-    async def note_shown(self, ref: str, text: ShownText) -> TextToSign:
+    async def mark_read(self, ref: str, text: ShownText) -> TextToSign:
         """Mark an item's current text as read. Seeing a diff counts only if the user read the older text."""
 
-        def is_read(ledger: Ledger) -> bool:
-            known = [set(map(cid_text, one)) for one in known_texts(ledger)]
-            is_present = set(text.shown) == set(map(cid_text, ledger.present))
-            return is_present and (not text.since or set(text.since) in known)
+        def is_read(ledger: SignOffLedger) -> bool:
+            known = [set(map(cid_text, text_ids)) for text_ids in known_texts(ledger)]
+            is_current = set(text.shown) == set(map(cid_text, ledger.current_ids))
+            return is_current and (not text.since or set(text.since) in known)
 
-        item, counts = await self._read(ref, lambda ledger: (ledger.state.item, is_read(ledger)))
-        if counts:
-            await ReadMarks(self._env.store).note(cid_text(item), tuple(dict.fromkeys(text.shown)))
-        return await self.to_sign(ref)
+        item, counts_as_read = await self._query_ledger(
+            ref, lambda ledger: (ledger.state.item, is_read(ledger))
+        )
+        if counts_as_read:
+            await ReadMarks(self._env.store).record_reading(cid_text(item), tuple(dict.fromkeys(text.shown)))
+        return await self.find_text_to_sign(ref)
 
     async def sign(self, ref: str, request: SignRequest) -> SignOffWritten:
         """Sign that the user has read a text. This answers requests to read it or an earlier version."""
 
-        def plan(ledger: Ledger) -> _Mark | Cid:
-            base = _base(ledger, ref, request.shown)
-            waiting = [one for one in ledger.open_requests if ledger.waits(one)]
-            answers: list[Value] = [CidLink(one.request_id) for one in waiting if _answers(ledger, base, one)]
-            same = [one for one in ledger.own_reads if set(one.base) == set(base)]
-            if same and not answers:
-                return same[-1].record.id
-            return _Mark(
+        def plan(ledger: SignOffLedger) -> _SignOffDraft | Cid:
+            base = _versions_to_sign(ledger, ref, request.shown)
+            waiting = [
+                read_request for read_request in ledger.open_requests if ledger.is_awaiting_user(read_request)
+            ]
+            answers: list[Value] = [
+                CidLink(read_request.request_id)
+                for read_request in waiting
+                if _fulfils_request(ledger, base, read_request)
+            ]
+            existing = [sign_off for sign_off in ledger.own_reads if set(sign_off.base) == set(base)]
+            if existing and not answers:
+                return existing[-1].record.id
+            return _SignOffDraft(
                 ledger.state,
                 READ,
                 base,
@@ -201,80 +227,103 @@ class SignOffs:
                 {"answers": answers[:MAX_ANSWERED_REQUESTS]} if answers else {},
             )
 
-        async with self._writing:
-            written = await self._write(ref, READ, await self._read(ref, plan))
-        if await self._read(ref, lambda ledger: any(map(ledger.waits, ledger.open_requests))):
+        async with self._write_lock:
+            reply = await self._write(ref, READ, await self._query_ledger(ref, plan))
+        if await self._query_ledger(
+            ref, lambda ledger: any(map(ledger.is_awaiting_user, ledger.open_requests))
+        ):
             warning = "you are asked to read a later version, so the request stays in your inbox"
-            return replace(written, warnings=(*written.warnings, warning))
-        return written
+            return replace(reply, warnings=(*reply.warnings, warning))
+        return reply
 
     async def approve(self, ref: str, request: SignRequest) -> SignOffWritten:
-        def check(ledger: Ledger) -> tuple[Cid, ...]:
-            base = self._settled(ledger, _base(ledger, ref, request.shown))
+        def check(ledger: SignOffLedger) -> tuple[Cid, ...]:
+            base = self._require_no_conflicts(ledger, _versions_to_sign(ledger, ref, request.shown))
             if not ledger.is_admin:
                 raise DomainError(ErrorCode.NOT_YOURS, "only an admin can approve a version")
             return base
 
-        def plan(ledger: Ledger) -> _Mark | Cid:
-            own = (one for one in ledger.approvals if one.record.author == ledger.view.me)
-            same = next((one.record.id for one in own if set(one.base) == set(base)), None)
-            return same or _Mark(ledger.state, APPROVED, base, MARK_TEXTS[APPROVED], {})
+        def plan(ledger: SignOffLedger) -> _SignOffDraft | Cid:
+            own_approvals = (
+                approval for approval in ledger.approvals if approval.record.author == ledger.view.me
+            )
+            existing_id = next(
+                (approval.record.id for approval in own_approvals if set(approval.base) == set(base)), None
+            )
+            return existing_id or _SignOffDraft(ledger.state, APPROVED, base, MARK_TEXTS[APPROVED], {})
 
-        async with self._writing:
-            base = await self._as_one(ref, await self._read(ref, check))
-            return await self._write(ref, APPROVED, await self._read(ref, plan))
+        async with self._write_lock:
+            base = await self._merge_into_one(ref, await self._query_ledger(ref, check))
+            return await self._write(ref, APPROVED, await self._query_ledger(ref, plan))
 
-    async def ask(self, ref: str, request: AskRequest) -> SignOffWritten:
+    async def ask_to_read(self, ref: str, request: AskRequest) -> SignOffWritten:
         """Ask members to read an item's current text."""
-        due, note = self._checked_day(request.due), self._checked_note(request.note)
+        due, note = self._validate_due_date(request.due), self._validate_note(request.note)
 
-        def check(ledger: Ledger) -> tuple[tuple[Cid, ...], tuple[AuthorId, ...]]:
-            base = self._settled(ledger, _base(ledger, ref, request.shown))
+        def check(ledger: SignOffLedger) -> tuple[tuple[Cid, ...], tuple[AuthorId, ...]]:
+            base = self._require_no_conflicts(ledger, _versions_to_sign(ledger, ref, request.shown))
             if not ledger.may_ask:
                 raise DomainError(ErrorCode.NOT_YOURS, "only writers and admins can ask others to read")
-            if not ledger.text(base).is_current:
+            if not ledger.describe_text(base).is_current:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     "the page has a newer version, so nobody is asked yet",
                     "read it, then ask again",
                 )
-            check_secret(note, ledger.state.circle or "")
-            return base, _members(ledger, request.people)
+            check_no_secret(note, ledger.state.circle or "")
+            return base, _resolve_members(ledger, request.people)
 
-        def plan(ledger: Ledger) -> tuple[_Mark | Cid, Cid | None, list[_Mark]]:
-            covered = [
-                one
-                for one in ledger.open_requests
-                if (one.first.asker == ledger.view.me or (request.again and ledger.is_admin))
-                and (not people or set(one.newest.people or [None]) <= set(people))
+        def plan(ledger: SignOffLedger) -> tuple[_SignOffDraft | Cid, Cid | None, list[_SignOffDraft]]:
+            superseded = [
+                read_request
+                for read_request in ledger.open_requests
+                if (read_request.first.asker == ledger.view.me or (request.again and ledger.is_admin))
+                and (not people or set(read_request.newest.people or [None]) <= set(people))
             ]
-            same = next((one for one in covered if ledger.text(one.first.base).is_current), None)
-            if same is None or request.again:
+            existing = next(
+                (
+                    read_request
+                    for read_request in superseded
+                    if ledger.describe_text(read_request.first.base).is_current
+                ),
+                None,
+            )
+            if existing is None or request.again:
                 return (
-                    _asking(ledger, base, people, due, note),
+                    _draft_read_request(ledger, base, people, due, note),
                     None,
-                    [_ending(ledger, one) for one in covered],
+                    [_draft_request_end(ledger, read_request) for read_request in superseded],
                 )
-            said, newest = (people, due or same.newest.due, note or same.newest.note), same.newest
-            if (set(people), *said[1:]) == (set(newest.people), newest.due, newest.note):
-                return newest.record.id, same.request_id, []
-            return _asking(ledger, same.first.base, *said, repeats=same), same.request_id, []
+            new_terms, newest = (
+                (people, due or existing.newest.due, note or existing.newest.note),
+                existing.newest,
+            )
+            if (set(people), *new_terms[1:]) == (set(newest.people), newest.due, newest.note):
+                return newest.record.id, existing.request_id, []
+            return (
+                _draft_read_request(ledger, existing.first.base, *new_terms, original=existing),
+                existing.request_id,
+                [],
+            )
 
-        async with self._writing:
-            base, people = await self._read(ref, check)
-            base = await self._as_one(ref, base)
-            mark, name, ended = await self._read(ref, plan)
-            written = await self._write(ref, PLEASE_READ, mark)
-            for one in ended:
-                await self._write(ref, REQUEST_ENDED, one)
-        return await self._with_people(written, name or parse_cid(written.id), ())
+        async with self._write_lock:
+            base, people = await self._query_ledger(ref, check)
+            base = await self._merge_into_one(ref, base)
+            mark, request_id, end_marks = await self._query_ledger(ref, plan)
+            reply = await self._write(ref, PLEASE_READ, mark)
+            for end_mark in end_marks:
+                await self._write(ref, REQUEST_ENDED, end_mark)
+        return await self._add_pending_signers(reply, request_id or parse_cid(reply.id), ())
 
-    async def remind(self, ref: str, wanted: RemindRequest) -> SignOffWritten:
+    async def remind(self, ref: str, reminder: RemindRequest) -> SignOffWritten:
         """Send a read request again. It then also reaches members who joined without access to history."""
 
-        def plan(ledger: Ledger) -> tuple[_Mark, SignOffRequest, set[AuthorId], bool]:
-            request, people = _open_request(ledger, wanted.request), _members(ledger, wanted.people)
-            missing = ledger.asked(request) - ledger.answers(request).keys()
+        def plan(ledger: SignOffLedger) -> tuple[_SignOffDraft, SignOffRequest, set[AuthorId], bool]:
+            request, people = (
+                _find_open_request(ledger, reminder.request),
+                _resolve_members(ledger, reminder.people),
+            )
+            missing = ledger.asked_members(request) - ledger.answers_to(request).keys()
             if others := set(people) - missing:
                 message = f"the request does not wait for {ledger.view.listed(others)}"
                 raise DomainError(ErrorCode.CONFLICT, message)
@@ -284,111 +333,125 @@ class SignOffs:
                 message = "you cannot remind yourself" if people else "everybody but you has signed"
                 raise DomainError(ErrorCode.CONFLICT, message)
             newest = request.newest
-            mark = _asking(
-                ledger, request.first.base, newest.people, newest.due, newest.note, repeats=request
+            mark = _draft_read_request(
+                ledger, request.first.base, newest.people, newest.due, newest.note, original=request
             )
             mark.fields["reminds"] = list(people) or True
-            return mark, request, reminded, wanted.share and bool(ledger.without_text(reminded))
+            return mark, request, reminded, reminder.share and bool(ledger.members_without_key(reminded))
 
-        async with self._writing:
-            mark, request, people, must_share = await self._read(ref, plan)
-            if must_share and await self._restate(ref) is None:
+        async with self._write_lock:
+            mark, request, people, must_share = await self._query_ledger(ref, plan)
+            if must_share and await self._republish(ref) is None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     "this computer cannot publish it again for the members who joined without the past",
                     "have its owner save a new version, and remind then",
                 )
-            written = await self._write(ref, PLEASE_READ, mark)
-        return await self._with_people(written, request.request_id, people)
+            reply = await self._write(ref, PLEASE_READ, mark)
+        return await self._add_pending_signers(reply, request.request_id, people)
 
-    async def end(self, ref: str, choice: RequestChoice) -> SignOffWritten:
+    async def end_request(self, ref: str, choice: RequestChoice) -> SignOffWritten:
         """End a read request. Its signatures are kept."""
-        async with self._writing:
-            mark = await self._read(
-                ref, lambda ledger: _ending(ledger, _open_request(ledger, choice.request))
+        async with self._write_lock:
+            mark = await self._query_ledger(
+                ref, lambda ledger: _draft_request_end(ledger, _find_open_request(ledger, choice.request))
             )
             return await self._write(ref, REQUEST_ENDED, mark)
 
-    async def _read(self, ref: str, work: Callable[[Ledger], _T]) -> _T:
+    async def _query_ledger(self, ref: str, query: Callable[[SignOffLedger], _T]) -> _T:
         view = self._publisher.people
 
         def read(db: sqlite3.Connection) -> _T:
-            return work(Ledger(db, self._env.store.files, view, find_item(db, ref).record.item_id))
+            return query(SignOffLedger(db, self._env.store.files, view, find_item(db, ref).record.item_id))
 
         return await self._env.store.read(read)
 
-    async def _write(self, ref: str, kind: str, mark: _Mark | Cid) -> SignOffWritten:
+    async def _write(self, ref: str, kind: str, mark: _SignOffDraft | Cid) -> SignOffWritten:
         """Sign and store the sign-off `mark`. Given an existing sign-off's id, report it as unchanged."""
 
-        def told(ledger: Ledger) -> SignOffWritten:
+        def build_reply(ledger: SignOffLedger) -> SignOffWritten:
             item, title = cid_text(ledger.state.item), ledger.state.text_merge.title
-            if isinstance(mark, _Mark):
-                return SignOffWritten("", item, title, kind, ledger.text(mark.base))
-            base = getattr(held_versions(ledger.db, [mark])[0].record.body, "base", ())
-            return SignOffWritten(cid_text(mark), item, title, kind, ledger.text(base), unchanged=True)
+            if isinstance(mark, _SignOffDraft):
+                return SignOffWritten("", item, title, kind, ledger.describe_text(mark.base))
+            base = getattr(load_versions(ledger.db, [mark])[0].record.body, "base", ())
+            return SignOffWritten(
+                cid_text(mark), item, title, kind, ledger.describe_text(base), unchanged=True
+            )
 
-        written = await self._read(ref, told)
-        if not isinstance(mark, _Mark):
-            return written
+        reply = await self._query_ledger(ref, build_reply)
+        if not isinstance(mark, _SignOffDraft):
+            return reply
         view, state = self._publisher.people, mark.state
         body = Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark)
         extra = mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {})
         draft = UnsignedRecord(
-            "comment", state.circle, state.item, (), extra, body=body, preconditions=[goes_on(state)]
+            "comment",
+            state.circle,
+            state.item,
+            (),
+            extra,
+            body=body,
+            preconditions=[not_ended_or_erased(state)],
         )
         [(record, _)] = await self._publisher.commit([replace(draft, needs_admin=mark.mark == APPROVED)])
-        return replace(written, id=cid_text(record.id), warnings=tuple(filter(None, [self._clock_warning()])))
+        return replace(reply, id=cid_text(record.id), warnings=tuple(filter(None, [self._clock_warning()])))
 
-    async def _with_people(
-        self, written: SignOffWritten, name: Cid, people: Collection[AuthorId]
+    async def _add_pending_signers(
+        self, reply: SignOffWritten, request_id: Cid, people: Collection[AuthorId]
     ) -> SignOffWritten:
         """Add to the reply how many people must still sign a read request, and who cannot decrypt it.
 
-        `name` is the request's id. If `people` is not empty, only they are counted.
+        `request_id` is the request's id. If `people` is not empty, only they are counted.
         """
 
-        def work(ledger: Ledger) -> SignOffWritten:
-            request = next((one for one in ledger.requests if one.request_id == name), None)
+        def add_counts(ledger: SignOffLedger) -> SignOffWritten:
+            request = next(
+                (read_request for read_request in ledger.requests if read_request.request_id == request_id),
+                None,
+            )
             if request is None:
-                return written
-            missing = set(people) or ledger.asked(request) - ledger.answers(request).keys()
-            out = ledger.shut_out(request, missing)
-            warning = f"{ledger.view.listed(out)} joined without the past, and cannot read this text"
-            warnings = (*written.warnings, warning) if out else written.warnings
-            return replace(written, people=len(missing), warnings=warnings, shut_out=ledger.people(out))
+                return reply
+            missing = set(people) or ledger.asked_members(request) - ledger.answers_to(request).keys()
+            shut_out = ledger.members_shut_out(request, missing)
+            warning = f"{ledger.view.listed(shut_out)} joined without the past, and cannot read this text"
+            warnings = (*reply.warnings, warning) if shut_out else reply.warnings
+            return replace(
+                reply, people=len(missing), warnings=warnings, shut_out=ledger.describe_people(shut_out)
+            )
 
-        return await self._read(written.item, work)
+        return await self._query_ledger(reply.item, add_counts)
 
-    async def _as_one(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
+    async def _merge_into_one(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
         """Publish the merge of the concurrent `base` versions, so that later signers all sign one version."""
         # A new version would reveal the text to members without history access. That needs consent.
-        is_due = len(base) > 1 and not await self._read(
-            ref, lambda ledger: ledger.without_text(ledger.members)
+        should_merge = len(base) > 1 and not await self._query_ledger(
+            ref, lambda ledger: ledger.members_without_key(ledger.members)
         )
-        joined = await self._restate(ref, base) if is_due else None
-        return base if joined is None else (joined,)
+        merged_id = await self._republish(ref, base) if should_merge else None
+        return base if merged_id is None else (merged_id,)
 
-    async def _restate(self, ref: str, only: Collection[Cid] = ()) -> Cid | None:
+    async def _republish(self, ref: str, expected_ids: Collection[Cid] = ()) -> Cid | None:
         """Publish the current text as a new version, and return its id. Return None if the user cannot.
 
-        If `only` is given, publish only if the current text consists of exactly those versions.
+        If `expected_ids` is given, publish only if the current text consists of exactly those versions.
         """
         files, me = self._env.store.files, self._env.keys.author
-        draft = await self._read(
+        draft = await self._query_ledger(
             ref,
             lambda ledger: (
-                restated(ledger.db, files, ledger.state, me)
-                if may_edit(ledger.state, ledger.view) and set(only or ledger.present) == set(ledger.present)
+                draft_current_text(ledger.db, files, ledger.state, me)
+                if may_edit(ledger.state, ledger.view)
+                and set(expected_ids or ledger.current_ids) == set(ledger.current_ids)
                 else None
             ),
         )
         if draft is None:
             return None
-        [made] = await self._publisher.publish([draft.with_fields(joined=True)])
-        return made.record.id
+        [signed_draft] = await self._publisher.publish([draft.with_fields(joined=True)])
+        return signed_draft.record.id
 
-    def _settled(self, ledger: Ledger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
-        is_merged = len(base) > 1 and set(base) == set(ledger.present)
+    def _require_no_conflicts(self, ledger: SignOffLedger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
+        is_merged = len(base) > 1 and set(base) == set(ledger.current_ids)
         text = current_text(ledger.db, self._env.store.files, ledger.state.item) if is_merged else None
         if text is not None and text.conflicts:
             raise DomainError(
@@ -396,106 +459,122 @@ class SignOffs:
             )
         return base
 
-    def _checked_day(self, typed: str | None) -> str | None:
-        if not typed:
+    def _validate_due_date(self, date_text: str | None) -> str | None:
+        if not date_text:
             return None
-        if valid_date_or_none(typed) is None:
-            raise DomainError(ErrorCode.BAD_REQUEST, f"{typed!r} is no date", "write it like 2027-03-19")
-        if date.fromisoformat(typed) < datetime.fromtimestamp(self._env.now() / 1000).date():
-            raise DomainError(ErrorCode.BAD_REQUEST, f"the date {typed} has passed", "choose a later one")
-        return typed
+        if valid_date_or_none(date_text) is None:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"{date_text!r} is no date", "write it like 2027-03-19")
+        if date.fromisoformat(date_text) < datetime.fromtimestamp(self._env.now() / 1000).date():
+            raise DomainError(ErrorCode.BAD_REQUEST, f"the date {date_text} has passed", "choose a later one")
+        return date_text
 
-    def _checked_note(self, typed: str) -> str:
-        if len(typed) > _NOTE_CHARS:
+    def _validate_note(self, text: str) -> str:
+        if len(text) > _MAX_NOTE_CHARS:
             raise DomainError(
-                ErrorCode.TOO_LARGE, f"the note may have {_NOTE_CHARS} characters", "shorten it"
+                ErrorCode.TOO_LARGE, f"the note may have {_MAX_NOTE_CHARS} characters", "shorten it"
             )
-        note = without_petnames(self._publisher.people, without_comments(typed))
-        return checked_text(note, "note") if note.strip() else ""
+        note = without_petnames(self._publisher.people, without_comments(text))
+        return validate_text(note, "note") if note.strip() else ""
 
 
-def _named_version(ledger: Ledger, ref: str) -> list[Cid]:
+def _named_version(ledger: SignOffLedger, ref: str) -> list[Cid]:
     """Return the id of the version that `ref` names, in a list. Return [] if `ref` names the whole item."""
-    found = find_item(ledger.db, ref).record.id
-    return [found] if split_version(ref)[1] is not None or not ledger.state.is_current(found) else []
+    version_id = find_item(ledger.db, ref).record.id
+    return (
+        [version_id] if split_version(ref)[1] is not None or not ledger.state.is_current(version_id) else []
+    )
 
 
-def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
-    """Find the versions to sign: the ids `shown`, else the version that `ref` names, else the current text.
+def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str]) -> tuple[Cid, ...]:
+    """Find the versions to sign: the ids `shown_ids`, else the version that `ref` names, else the current
+    text.
 
     Raises DomainError if they cannot be signed.
     """
-    db, held = ledger.db, find_item(ledger.db, ref)
-    check_readers(db, ledger.view, ledger.state.item, shown)
+    db, version = ledger.db, find_item(ledger.db, ref)
+    check_readers_unchanged(db, ledger.view, ledger.state.item, shown_ids)
     if ledger.circle is None:
         raise DomainError(ErrorCode.CONFLICT, "only the pages and files of your teams can be signed")
-    if not ledger.is_open:
+    if not ledger.is_signable:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
-    named = shown or [cid_text(one) for one in _named_version(ledger, ref) or ledger.present]
-    base = base_of_mark(db, held, held.record.id, READ, named[: limits.REPLACES + 1], ledger.view.me)
-    for one in held_versions(db, base):
-        if getattr(one.record.body, "payload", None) and not is_complete(db, one.rowid):
+    version_ids = shown_ids or [
+        cid_text(version_id) for version_id in _named_version(ledger, ref) or ledger.current_ids
+    ]
+    base = choose_mark_base(
+        db, version, version.record.id, READ, version_ids[: limits.REPLACES + 1], ledger.view.me
+    )
+    for base_version in load_versions(db, base):
+        if getattr(base_version.record.body, "payload", None) and not is_complete(db, base_version.rowid):
             raise DomainError(ErrorCode.NO_PAYLOAD, "its content is not on this computer", "open it first")
     if len(base) > limits.REPLACES:
         raise DomainError(ErrorCode.TOO_MANY, f"a text has at most {limits.REPLACES} versions")
     return base
 
 
-def _answers(ledger: Ledger, base: Collection[Cid], request: SignOffRequest) -> bool:
+def _fulfils_request(ledger: SignOffLedger, base: Collection[Cid], request: SignOffRequest) -> bool:
     """Tell whether signing `base` fulfils a read request: it must be the requested text or a later one."""
-    db, asked = ledger.db, request.first.base
-    if origins_of(db, base) == origins_of(db, asked):
+    db, requested_ids = ledger.db, request.first.base
+    if find_text_origins(db, base) == find_text_origins(db, requested_ids):
         return True
-    is_present = ledger.text(base).is_current
-    if not (numbers := ledger.text(asked).numbers):
+    is_current = ledger.describe_text(base).is_current
+    if not (numbers := ledger.describe_text(requested_ids).numbers):
         # The asked version may be on its way, unless it was erased or lies in a past that the user lacks.
-        is_erased = not dropped_versions(db, ledger.state.item).isdisjoint(asked)
+        is_erased = not dropped_versions(db, ledger.state.item).isdisjoint(requested_ids)
         has_past = ledger.circle is not None and ledger.circle.has_past(ledger.view.me)
-        return is_present and (is_erased or not has_past)
-    is_later = max(ledger.text(base).numbers, default=0) > max(numbers)
+        return is_current and (is_erased or not has_past)
+    is_later = max(ledger.describe_text(base).numbers, default=0) > max(numbers)
     # A version that was written at the same time as the asked one lacks its changes.
-    return is_later and (is_present or set(asked).isdisjoint(ledger.state.heads))
+    return is_later and (is_current or set(requested_ids).isdisjoint(ledger.state.heads))
 
 
-def _members(ledger: Ledger, typed: Sequence[str]) -> tuple[AuthorId, ...]:
-    if len(typed) > limits.MENTIONS:
+def _resolve_members(ledger: SignOffLedger, names: Sequence[str]) -> tuple[AuthorId, ...]:
+    if len(names) > limits.MENTIONS:
         raise DomainError(
             ErrorCode.TOO_MANY, f"you can name {limits.MENTIONS} people", "or name nobody, for all"
         )
-    people = tuple(dict.fromkeys(find_person(ledger.db, ledger.view, one.removeprefix("@")) for one in typed))
-    if others := set(people) - ledger.members:
-        raise DomainError(ErrorCode.CONFLICT, f"its team does not have {ledger.view.listed(others)}")
+    people = tuple(
+        dict.fromkeys(find_person(ledger.db, ledger.view, name.removeprefix("@")) for name in names)
+    )
+    if non_members := set(people) - ledger.members:
+        raise DomainError(ErrorCode.CONFLICT, f"its team does not have {ledger.view.listed(non_members)}")
     return people
 
 
-def _open_request(ledger: Ledger, typed: str | None) -> SignOffRequest:
+def _find_open_request(ledger: SignOffLedger, id_prefix: str | None) -> SignOffRequest:
     if not ledger.open_requests:
         raise DomainError(ErrorCode.CONFLICT, "it has no open request to read it")
-    if (request := ledger.chosen(typed, ledger.open_requests)) is None:
+    if (request := ledger.choose_request(id_prefix, ledger.open_requests)) is None:
         raise DomainError(ErrorCode.NOT_YOURS, "only the asker and the admins can remind, or end a request")
     return request
 
 
-def _naming(request: SignOffRequest) -> dict[str, Value]:
+def _request_fields(request: SignOffRequest) -> dict[str, Value]:
     return {"request": CidLink(request.request_id), "asker": request.first.asker}
 
 
-def _ending(ledger: Ledger, request: SignOffRequest) -> _Mark:
-    return _Mark(ledger.state, REQUEST_ENDED, request.first.base, MARK_TEXTS[REQUEST_ENDED], _naming(request))
+def _draft_request_end(ledger: SignOffLedger, request: SignOffRequest) -> _SignOffDraft:
+    return _SignOffDraft(
+        ledger.state, REQUEST_ENDED, request.first.base, MARK_TEXTS[REQUEST_ENDED], _request_fields(request)
+    )
 
 
-def _asking(
-    ledger: Ledger,
+def _draft_read_request(
+    ledger: SignOffLedger,
     base: tuple[Cid, ...],
     people: tuple[AuthorId, ...],
     due: str | None,
     note: str,
     *,
-    repeats: SignOffRequest | None = None,
-) -> _Mark:
-    names = "".join(f" @{' '.join(ledger.public_name(one).split())[:32]}" for one in people)
+    original: SignOffRequest | None = None,
+) -> _SignOffDraft:
+    names = "".join(f" @{' '.join(ledger.public_name(person).split())[:32]}" for person in people)
     text = f"{MARK_TEXTS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
     fields: dict[str, Value] = {"due": due} if due else {}
-    return _Mark(
-        ledger.state, PLEASE_READ, base, text, fields | (_naming(repeats) if repeats else {}), people
+    return _SignOffDraft(
+        ledger.state,
+        PLEASE_READ,
+        base,
+        text,
+        fields | (_request_fields(original) if original else {}),
+        people,
     )

@@ -23,65 +23,66 @@ from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind,
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.hidden_comments import insertions_of
 from pknd.library.publishing.drafts import analysed_part
-from pknd.library.sources.files import digest_of
+from pknd.library.sources.files import digest_of_file
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 
-_TITLED = ("text/markdown", "text/html")
+_TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
 """Media types that can state a title. Other texts are titled by their first line or their file name."""
 _ANY_HEADING = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
 """The pattern by which earlier releases found a title. It also matches a heading inside a code block."""
-_HASHED_BYTES = 4 * 1024 * 1024
+_MAX_HASHED_BYTES = 4 * 1024 * 1024
 """Limit on the bytes hashed while guessing which metadata the old file stated."""
 
 
-def carried(
+def carry_over_metadata(
     db: sqlite3.Connection,
     files: BlockFiles,
     parsed: ParsedContent,
     path: Path,
     *,
-    came: Record,
+    file_version: Record,
     newest: Record,
     digest: bytes,
     default_lang: str,
 ) -> ParsedContent:
     """Add the metadata that the user set in pkn, such as an edited title, to a parsed file.
 
-    `came` is the version last published from the file, and `digest` is the file's hash at that time.
+    `file_version` is the version last published from the file, and `digest` is the file's hash at that time.
     """
-    item, latest = came.body, newest.body
+    item, latest = file_version.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
         return parsed
-    old = stored_text(db, files, came)
-    if old is None:
+    old_text = parse_stored_text(db, files, file_version)
+    if old_text is None:
         # Such a file says nothing of itself; its title is its name.
         name = parsed.title if parsed.url is not None else item.name
-        old = alone = replace(parsed, title=name or parsed.title, tags=(), dated=None, lang=None)
+        old_text = old_file = replace(parsed, title=name or parsed.title, tags=(), dated=None, lang=None)
     else:
-        alone = _as_it_was(old, came, item, path, digest) or old
-        if newest is came and _says_all(alone, came, item):
+        old_file = _reconstruct_old_file(old_text, file_version, item, path, digest) or old_text
+        if newest is file_version and _has_same_metadata(old_file, file_version, item):
             return parsed
-    called = _plain(alone.title) != latest.title
-    titles_itself = parsed.media_type in _TITLED and parsed.title != old.title
+    is_retitled = _collapse_whitespace(old_file.title) != latest.title
+    has_new_own_title = parsed.media_type in _TITLED_MEDIA_TYPES and parsed.title != old_text.title
     # A wiki's page may have its title from its name.
-    titles_itself = titles_itself and bool(parsed.stated_title or parsed.title != alone.title)
+    has_new_own_title = has_new_own_title and bool(parsed.stated_title or parsed.title != old_file.title)
     kind = ItemKind(newest.kind)
-    dropped = set(item.tags) - set(latest.tags)
-    said = tuple(tag for tag in latest.tags if tag not in alone.tags)
+    removed_tags = set(item.tags) - set(latest.tags)
+    added_tags = tuple(tag for tag in latest.tags if tag not in old_file.tags)
     return replace(
         parsed,
-        title=latest.title if called and not titles_itself else parsed.title,
-        is_title_given=False if titles_itself else None,
-        kind=kind if kind is not alone.kind and parsed.kind is old.kind else parsed.kind,
-        tags=tuple(dict.fromkeys((*(tag for tag in parsed.tags if tag not in dropped), *said))),
-        lang=parsed.lang or (_given_language(old, latest, default_lang) if alone.lang is None else None),
-        dated=newest.dated if parsed.dated is None and newest.dated != alone.dated else parsed.dated,
+        title=latest.title if is_retitled and not has_new_own_title else parsed.title,
+        is_title_given=False if has_new_own_title else None,
+        kind=kind if kind is not old_file.kind and parsed.kind is old_text.kind else parsed.kind,
+        tags=tuple(dict.fromkeys((*(tag for tag in parsed.tags if tag not in removed_tags), *added_tags))),
+        lang=parsed.lang
+        or (_chosen_language(old_text, latest, default_lang) if old_file.lang is None else None),
+        dated=newest.dated if parsed.dated is None and newest.dated != old_file.dated else parsed.dated,
     )
 
 
-def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> ParsedContent | None:
+def parse_stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> ParsedContent | None:
     """Load the stored text of a version, and parse it like a file without front matter."""
     item = record.body
     payload = item.payload if isinstance(item, Item) else None
@@ -99,71 +100,71 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Pa
         return None
 
 
-def _as_it_was(
-    old: ParsedContent, came: Record, item: Item, path: Path, digest: bytes
+def _reconstruct_old_file(
+    old_text: ParsedContent, file_version: Record, item: Item, path: Path, digest: bytes
 ) -> ParsedContent | None:
     """Rebuild a file as it was when the user last published it."""
     # Guess the file's metadata until the hash matches.
-    tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
-    for number, one in enumerate(_readings(old, came, item)):
-        if number >= tries:
+    max_guesses = max(16, _MAX_HASHED_BYTES // (len(old_text.data or b"") + 1024))
+    for number, guess in enumerate(_guess_old_metadata(old_text, file_version, item)):
+        if number >= max_guesses:
             return None
-        if digest_of(path, one) == digest:
-            return one
+        if digest_of_file(path, guess) == digest:
+            return guess
     return None
 
 
-def _readings(old: ParsedContent, came: Record, item: Item) -> Iterator[ParsedContent]:
+def _guess_old_metadata(old_text: ParsedContent, file_version: Record, item: Item) -> Iterator[ParsedContent]:
     """Yield guesses at the metadata that a file had when it was last published. The best guess is first."""
-    media_type = old.media_type if item.payload is None else item.payload.type
-    text = old.text or ""
+    media_type = old_text.media_type if item.payload is None else item.payload.type
+    text = old_text.text or ""
     heading = _ANY_HEADING.search(text)
     titles = (
         item.title,
-        old.title,
+        old_text.title,
         Path(item.name or "").stem,
         heading[1].strip() if heading else first_line(text),
     )
-    tags = [item.tags[:length] for length in range(len(item.tags), -1, -1)]
-    for kind, dated, title, lang, tagged in product(
-        dict.fromkeys((ItemKind(came.kind), old.kind)),
-        dict.fromkeys((came.dated, old.dated, None)),
+    tag_guesses = [item.tags[:length] for length in range(len(item.tags), -1, -1)]
+    for kind, dated, title, lang, tags in product(
+        dict.fromkeys((ItemKind(file_version.kind), old_text.kind)),
+        dict.fromkeys((file_version.dated, old_text.dated, None)),
         dict.fromkeys(titles),
         dict.fromkeys((None, item.lang)),
-        tags,
+        tag_guesses,
     ):
         yield replace(
-            old,
+            old_text,
             kind=kind,
             title=title,
             media_type=media_type,
-            tags=tagged,
+            tags=tags,
             lang=lang,
             dated=dated,
             url=item.url,
         )
 
 
-def _says_all(alone: ParsedContent, came: Record, item: Item) -> bool:
+def _has_same_metadata(old_file: ParsedContent, file_version: Record, item: Item) -> bool:
     """Tell whether a published version and a parsed file have the same title, kind, tags and date."""
-    return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
+    return (_collapse_whitespace(old_file.title), old_file.kind, old_file.tags, old_file.dated) == (
         item.title,
-        came.kind,
+        file_version.kind,
         item.tags,
-        came.dated,
+        file_version.dated,
     )
 
 
-def _plain(title: str) -> str:
+def _collapse_whitespace(title: str) -> str:
     return " ".join(title.split())
 
 
-def _given_language(old: ParsedContent, item: Item, default_lang: str) -> str | None:
+def _chosen_language(old_text: ParsedContent, item: Item, default_lang: str) -> str | None:
     """Return the language that the user chose for a version. A detected language does not count."""
-    if old.text is None or item.lang is None:
+    if old_text.text is None or item.lang is None:
         return item.lang
-    found = guess_language(
-        item_text(item.title, analysed_part(without_comments(old.text, old.media_type)), item.url),
+    detected = guess_language(
+        item_text(item.title, analysed_part(without_comments(old_text.text, old_text.media_type)), item.url),
         default_lang,
     )
-    return None if found == item.lang else item.lang
+    return None if detected == item.lang else item.lang

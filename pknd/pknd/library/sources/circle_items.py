@@ -15,19 +15,19 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.sources import source_hash
 from pkn_protocol.records.targets import hash_former_name, name_key
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.contents.payloads import content_sizes
-from pknd.library.sources.file_versions import last_from_file, source_hash_of
-from pknd.library.sources.returned_items import has_content
+from pknd.library.contents.payloads import possible_sizes
+from pknd.library.sources.existing_items import has_content
+from pknd.library.sources.file_versions import last_imported_version, source_hash_of
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import decoded, versions
 from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
-_CIRCLE_ITEMS = (
+_CIRCLE_ITEMS_SQL = (
     "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL AND ended IS NULL"
 )
-_PRIVATE_ITEMS = (
+_PRIVATE_ITEMS_SQL = (
     "SELECT item_state.item, folder, item_state.name, live FROM item_state"
     " CROSS JOIN record ON record.rowid = item_state.record WHERE audience = ? AND folder NOT NULL"
 )
@@ -39,44 +39,46 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     First look for an item that was imported from the same path, then for one with that folder and name. A
     match must be unambiguous. Items outside the trash are preferred, and no item matches twice.
     """
-    rows = db.execute(_PRIVATE_ITEMS if circle == PRIVATE else _CIRCLE_ITEMS, (circle,)).fetchall()
+    rows = db.execute(_PRIVATE_ITEMS_SQL if circle == PRIVATE else _CIRCLE_ITEMS_SQL, (circle,)).fetchall()
     if not rows:
         return {}
     is_live = {item: live for item, _, _, live in rows}
-    hashes = {number: source_hash(*path) for number, path in files.items()}
+    hashes = {key: source_hash(*path) for key, path in files.items()}
     by_source, by_name = defaultdict[bytes, list[Cid]](list), defaultdict[bytes, list[Cid]](list)
-    for item, source in _sources_in(db, circle, set(hashes.values())):
+    for item, source in _find_by_source_hash(db, circle, set(hashes.values())):
         by_source[source].append(item)
     for item, folder, name, _ in rows:
         if name:
             by_name[source_hash(key_path(folder), name)].append(Cid(item))
-    found: dict[int, Cid] = {}
-    taken = set[Cid]()
+    matches: dict[int, Cid] = {}
+    matched_items = set[Cid]()
     for index in (by_source, by_name):
-        for number, wanted in hashes.items():
-            free = [item for item in index.get(wanted, ()) if item in is_live and item not in taken]
-            best = [item for item in free if is_live[item]] or free
-            if number not in found and len(best) == 1:
-                found[number] = best[0]
-                taken.add(best[0])
-    return found
+        for key, path_hash in hashes.items():
+            unmatched = [
+                item for item in index.get(path_hash, ()) if item in is_live and item not in matched_items
+            ]
+            best = [item for item in unmatched if is_live[item]] or unmatched
+            if key not in matches and len(best) == 1:
+                matches[key] = best[0]
+                matched_items.add(best[0])
+    return matches
 
 
-def find_ended(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> set[int]:
+def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> set[int]:
     """Select the files whose items an admin has erased, or that have moved out of the circle."""
     query = "SELECT item FROM item_state WHERE circle = ? AND ended NOT NULL"
     states = [state_of(db, item) for (item,) in db.execute(query, (circle,)).fetchall()]
     query = "SELECT block FROM retracted CROSS JOIN record ON id = retraction WHERE +audience = ?"
     retractions = (decoded(block).extra for (block,) in db.execute(query, (circle,)))
-    stated = (fields.get("source") for fields in retractions if fields.get("ended") in ENDINGS)
+    retracted_sources = (fields.get("source") for fields in retractions if fields.get("ended") in ENDINGS)
     hashes = {source_hash_of(db, state) for state in states} | {
-        one for one in stated if isinstance(one, bytes)
+        source for source in retracted_sources if isinstance(source, bytes)
     }
     # A placeholder of release 0.4 has no `source`, and neither has that of a page written in pkn.
     names = {(state.path or TOP, former) for state in states for former in state.name_hashes[1:]}
     return {
-        number
-        for number, (folder, name) in (files.items() if hashes else ())
+        key
+        for key, (folder, name) in (files.items() if hashes else ())
         if source_hash(folder, name) in hashes or (folder, hash_former_name(name_key(name))) in names
     }
 
@@ -95,48 +97,64 @@ def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
     return names
 
 
-def continued_source(
+def link_to_existing_item(
     db: sqlite3.Connection, state: ItemState, file: SourceFile, parsed: ParsedContent
 ) -> Source:
     """Link a newly imported file to an existing item, and choose the version that the file is based on.
 
     The file counts as unchanged if any stored version has the same content.
     """
-    held, sizes = [one.record for one in versions(db, state.item) if one.shown], content_sizes(parsed)
+    records, sizes = (
+        [stored.record for stored in versions(db, state.item) if stored.shown],
+        possible_sizes(parsed),
+    )
     # The version that came of the file is best: later ones with its text only have other fields.
-    for one in (
-        *(one for one in held if body_of(one).source),
-        *(one for one in held[::-1] if not body_of(one).source),
+    for version in (
+        *(record for record in records if body_of(record).source),
+        *(record for record in records[::-1] if not body_of(record).source),
     ):
-        if (payload := body_of(one).payload) and payload.size in sizes and has_content(one, parsed):
-            return Source(file, state.item, one.id)
-    base = last_from_file(db, state.item) or _last_by_owner(state, held)
+        if (payload := body_of(version).payload) and payload.size in sizes and has_content(version, parsed):
+            return Source(file, state.item, version.id)
+    base = last_imported_version(db, state.item) or _last_by_owner(state, records)
     # A newcomer may hold only colleagues' edits. They must stay current.
     return Source(replace(file, digest=b"", content=b""), state.item, state.item if base is None else base.id)
 
 
-def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
+def _last_by_owner(state: ItemState, records: list[Record]) -> Record | None:
     """Find the newest version that the item's owner wrote alone, with all earlier versions stored here.
 
     An imported file replaces this version, so it must contain no colleague's edit. A missing earlier version,
     as on a new member's machine, could be such an edit.
     """
-    history = VersionHistory(held)
-    own = {one.id: one for one in held if one.author == state.owner}
-    plain = {cid for cid, one in own.items() if own.keys() >= set(one.replaces)}
-    return next((one for one in own.values() if plain.issuperset(history.upto([one.id]))), None)
+    history = VersionHistory(records)
+    owner_versions = {version.id: version for version in records if version.author == state.owner}
+    owner_only_ids = {
+        cid for cid, version in owner_versions.items() if owner_versions.keys() >= set(version.replaces)
+    }
+    return next(
+        (
+            version
+            for version in owner_versions.values()
+            if owner_only_ids.issuperset(history.upto([version.id]))
+        ),
+        None,
+    )
 
 
-def _sources_in(
-    db: sqlite3.Connection, circle: str, wanted: Collection[bytes]
+def _find_by_source_hash(
+    db: sqlite3.Connection, circle: str, path_hashes: Collection[bytes]
 ) -> Iterator[tuple[Cid, bytes]]:
-    """Yield (item, path hash) for each item last imported from a file whose path hash is in `wanted`."""
+    """Yield (item, path hash) for each item last imported from a file whose path hash is in `path_hashes`."""
     rows = db.execute(
         "SELECT record.item, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
         " WHERE circle = ? AND folder NOT NULL AND +shown AND source_hash NOT NULL",
         (circle,),
     )
-    items = {Cid(item) for item, source in rows if source in wanted}
+    items = {Cid(item) for item, source in rows if source in path_hashes}
     for item in items:
-        if (last := last_from_file(db, item)) and (source := body_of(last).source) and source in wanted:
+        if (
+            (file_version := last_imported_version(db, item))
+            and (source := body_of(file_version).source)
+            and source in path_hashes
+        ):
             yield item, source

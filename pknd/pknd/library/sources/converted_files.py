@@ -11,20 +11,20 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import source_at
 
-_SUFFIXES = frozenset(
+_CONVERTIBLE_SUFFIXES = frozenset(
     {*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"}
 )
 
 
 def may_convert(path: Path) -> bool:
     """Tell from a file's suffix whether the file can be converted to a page."""
-    return suffix_of(path.name) in _SUFFIXES
+    return suffix_of(path.name) in _CONVERTIBLE_SUFFIXES
 
 
 def is_converted(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether a file was converted to a page before. If so, later imports convert it automatically."""
     if not may_convert(path) or (source := source_at(db, path)) is None:
         return False
-    held = get(db, source.record) or current_version(db, source.item)
-    payload = None if held is None else body_of(held.record).payload
+    version = get(db, source.record) or current_version(db, source.item)
+    payload = None if version is None else body_of(version.record).payload
     return payload is not None and payload.type == "text/markdown"

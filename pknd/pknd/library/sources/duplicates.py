@@ -19,7 +19,7 @@ from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.sources.returned_items import has_content
+from pknd.library.sources.existing_items import has_content
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.links import LINKING
@@ -29,12 +29,12 @@ from pknd.storage.store.sources.source_files import Source, all_sources, put_sou
 
 
 @value_class
-class _Pair:
-    """Two items that may be duplicates. The item `here` was published from a file on this machine."""
+class _DuplicatePair:
+    """Two items that may be duplicates. The item `local` was published from a file on this machine."""
 
     source: Source
-    here: Record
-    twin: Record
+    local: Record
+    other: Record
     preconditions: tuple[Precondition, ...]
 
 
@@ -48,97 +48,114 @@ class DuplicateItems:
         self._env = env
         self._publisher = publisher
 
-    async def duplicates(self, request: DuplicatesRequest) -> AsyncGenerator[Progress | Duplicates, None]:
+    async def find_duplicates(
+        self, request: DuplicatesRequest
+    ) -> AsyncGenerator[Progress | Duplicates, None]:
         """List duplicate items. Delete this machine's spare copies if the request asks for that."""
         store = self._env.store
-        alike, found = await store.read(lambda db: list(self._alike(db))), []
-        paired: set[Cid] = set()
-        for done, pair in enumerate(alike):
-            yield Progress(done, len(alike), shown(pair.source.path))
-            items = {pair.source.item, pair.twin.item_id}
-            if paired.isdisjoint(items) and await asyncio.to_thread(_is_one_file, pair):
-                paired |= items
-                found.append(pair)
-        reasons = await store.read(lambda db: _reasons_to_keep(db, found))
-        spare = [pair for pair, reason in zip(found, reasons, strict=True) if request.retract and not reason]
-        for done, pair in enumerate(spare):
-            yield Progress(done, len(spare), shown(pair.source.path))
+        candidates, confirmed = await store.read(lambda db: list(self._find_candidates(db))), []
+        paired_items: set[Cid] = set()
+        for done, pair in enumerate(candidates):
+            yield Progress(done, len(candidates), shown(pair.source.path))
+            items = {pair.source.item, pair.other.item_id}
+            if paired_items.isdisjoint(items) and await asyncio.to_thread(_both_match_file, pair):
+                paired_items |= items
+                confirmed.append(pair)
+        reasons = await store.read(lambda db: _reasons_to_keep(db, confirmed))
+        to_retract = [
+            pair for pair, reason in zip(confirmed, reasons, strict=True) if request.retract and not reason
+        ]
+        for done, pair in enumerate(to_retract):
+            yield Progress(done, len(to_retract), shown(pair.source.path))
             await self._retract(pair)
         yield Duplicates(
             tuple(
                 Duplicate(
-                    shown(one.source.path), cid_text(one.source.item), cid_text(one.twin.item_id), reason
+                    shown(pair.source.path), cid_text(pair.source.item), cid_text(pair.other.item_id), reason
                 )
-                for one, reason in zip(found, reasons, strict=True)
+                for pair, reason in zip(confirmed, reasons, strict=True)
             ),
-            len(spare),
+            len(to_retract),
         )
 
-    async def _retract(self, pair: _Pair) -> None:
-        twin = partial(
-            put_sources, sources=[replace(pair.source, item=pair.twin.item_id, record=pair.twin.id)]
+    async def _retract(self, pair: _DuplicatePair) -> None:
+        relink_source = partial(
+            put_sources, sources=[replace(pair.source, item=pair.other.item_id, record=pair.other.id)]
         )
         await self._publisher.commit(
-            [retraction_draft(pair.here.audience, pair.source.item, *pair.preconditions, in_transaction=twin)]
+            [
+                retraction_draft(
+                    pair.local.audience, pair.source.item, *pair.preconditions, in_transaction=relink_source
+                )
+            ]
         )
 
-    def _alike(self, db: sqlite3.Connection) -> Iterator[_Pair]:
-        others: dict[object, list[Record]] = defaultdict(list)
+    def _find_candidates(self, db: sqlite3.Connection) -> Iterator[_DuplicatePair]:
+        versions_by_key: dict[object, list[Record]] = defaultdict(list)
         for (block,) in db.execute(
             "SELECT block FROM record JOIN payload ON payload.record = record.rowid"
             " WHERE author = ? AND shown AND item NOT IN (SELECT item FROM source) ORDER BY head DESC, time",
             (self._env.keys.author,),
         ):
-            others[_summary(record := decoded(block))].append(record)
+            versions_by_key[_match_key(record := decoded(block))].append(record)
         for source in reversed(all_sources(db)):
-            if (held := get(db, source.record)) is not None:
-                for twin in others[_summary(held.record)]:
-                    heads = (same_heads(state_of(db, item)) for item in (source.item, twin.item_id))
-                    yield _Pair(source, held.record, twin, (*heads, same_remarks(db, source.item)))
+            if (stored := get(db, source.record)) is not None:
+                for other in versions_by_key[_match_key(stored.record)]:
+                    head_checks = (same_heads(state_of(db, item)) for item in (source.item, other.item_id))
+                    yield _DuplicatePair(
+                        source, stored.record, other, (*head_checks, same_remarks(db, source.item))
+                    )
 
 
-def _summary(record: Record) -> object:
+def _match_key(record: Record) -> object:
     item = record.body
     if not isinstance(item, Item) or item.payload is None:
         return record.id
     return record.kind, record.audience, record.expires, item.name, item.title, item.tags, item.payload.size
 
 
-def _is_one_file(pair: _Pair) -> bool:
+def _both_match_file(pair: _DuplicatePair) -> bool:
     try:
         parsed = capture_file(pair.source.path)
     except (DomainError, OSError):
         return False
-    return has_content(pair.here, parsed) and has_content(pair.twin, parsed)
+    return has_content(pair.local, parsed) and has_content(pair.other, parsed)
 
 
-def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_Pair]) -> list[str | None]:
+def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_DuplicatePair]) -> list[str | None]:
     reasons = {pair.source.item: _reason_to_keep(db, pair) for pair in pairs}
-    linking = f"SELECT item FROM record WHERE {LINKING} AND head"  # noqa: S608
-    links = {item: [other for (other,) in db.execute(linking, (item,))] for item in reasons}
+    query = f"SELECT item FROM record WHERE {LINKING} AND head"  # noqa: S608
+    backlinks = {item: [other for (other,) in db.execute(query, (item,))] for item in reasons}
     # A copy that stays keeps the copies that it links to.
     while linked := [
         item
-        for item, why in reasons.items()
-        if not why and any(reasons.get(one, True) for one in links[item])
+        for item, reason in reasons.items()
+        if not reason and any(reasons.get(linking_item, True) for linking_item in backlinks[item])
     ]:
         reasons |= dict.fromkeys(linked, "another text links to it")
     return [reasons[pair.source.item] for pair in pairs]
 
 
-def _reason_to_keep(db: sqlite3.Connection, pair: _Pair) -> str | None:
-    mine, other, twin = (get(db, cid) for cid in (pair.source.item, pair.twin.item_id, pair.twin.id))
-    if mine is None or other is None or twin is None or not is_complete(db, twin.rowid):
+def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
+    local_first, other_first, other_version = (
+        get(db, cid) for cid in (pair.source.item, pair.other.item_id, pair.other.id)
+    )
+    if (
+        local_first is None
+        or other_first is None
+        or other_version is None
+        or not is_complete(db, other_version.rowid)
+    ):
         return "the other copy has not arrived whole"
     # Both machines choose the same copy, also while they are apart.
-    if (mine.record.time, mine.record.id) < (other.record.time, other.record.id):
+    if (local_first.record.time, local_first.record.id) < (other_first.record.time, other_first.record.id):
         return "the spare one is on the other machine"
     rows = db.execute(
         "SELECT block FROM record WHERE item = ? AND id <> ? AND kind <> 'hidden'",
-        (mine.record.id, pair.here.id),
+        (local_first.record.id, pair.local.id),
     )
     # An import may write a second version that only adds links.
-    for one in [decoded(block) for (block,) in rows]:
-        if _summary(one) != _summary(pair.here) or not _is_one_file(replace(pair, twin=one)):
+    for record in [decoded(block) for (block,) in rows]:
+        if _match_key(record) != _match_key(pair.local) or not _both_match_file(replace(pair, other=record)):
             return "it has edits or remarks"
     return None

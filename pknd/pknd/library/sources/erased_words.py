@@ -10,18 +10,20 @@ import sqlite3
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
-from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.carry_over import parse_stored_text
+from pknd.library.sources.existing_items import may_lack_sources
 from pknd.library.sources.files import digest_of_content
-from pknd.library.sources.returned_items import may_forget_files
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.drops import drops_of, is_level_proven
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source
 
-ERASED = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
-ENDED = Notice("its page was erased, or moved to other readers", code=NoticeCode.ERASED_WORDS)
-RENAMED = Notice("a page with its title was moved, or had text erased", code=NoticeCode.ERASED_WORDS)
-CHECK_FILE = "check the file, then use import with --again on this file alone"
+ERASED_NOTICE = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
+ENDED_NOTICE = Notice("its page was erased, or moved to other readers", code=NoticeCode.ERASED_WORDS)
+ENDED_TITLE_NOTICE = Notice(
+    "a page with its title was moved, or had text erased", code=NoticeCode.ERASED_WORDS
+)
+CHECK_FILE_HINT = "check the file, then use import with --again on this file alone"
 
 
 def may_have_erased_words(
@@ -34,22 +36,22 @@ def may_have_erased_words(
         return True
     drops = drops_of(db, state.item, by_admins=True)
     # Other drops name only remarks.
-    times = [one.record.time for one in drops if one.over or state.item in one.record.replaces]
-    if not times:
+    drop_times = [drop.record.time for drop in drops if drop.over or state.item in drop.record.replaces]
+    if not drop_times:
         return False
-    if (came := get(db, source.record)) is None or not source.file.content:
+    if (file_version := get(db, source.record)) is None or not source.file.content:
         return True
-    if came.record.time < max(times) and may_forget_files(db):
+    if file_version.record.time < max(drop_times) and may_lack_sources(db):
         return True
-    if all(one.about != source.record for one in drops):
+    if all(drop.about != source.record for drop in drops):
         return False
     # A drop of the file's version points the source at the version that stays.
-    stored = stored_text(db, files, came.record)
-    is_other = stored is not None and digest_of_content(stored.data or b"") != source.file.content
-    return is_other or body_of(came.record).source is None
+    stored = parse_stored_text(db, files, file_version.record)
+    has_other_content = stored is not None and digest_of_content(stored.data or b"") != source.file.content
+    return has_other_content or body_of(file_version.record).source is None
 
 
-def level_of_file(db: sqlite3.Connection, state: ItemState) -> int | None:
+def erasure_level_for_file(db: sqlite3.Connection, state: ItemState) -> int | None:
     """Give the item's level to a file that `may_have_erased_words` has passed, or that its user has checked.
 
     A file's version follows the file's last one, however old, and would otherwise be late each time.

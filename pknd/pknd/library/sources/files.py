@@ -16,7 +16,12 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.library.sources.places import EXPORTS, ZIPPED_FOLDERS, are_other_entries, canonical
+from pknd.library.sources.canonical_paths import (
+    EXPORTS_ROOT,
+    ZIPPED_FOLDERS,
+    are_distinct_entries,
+    canonical_path,
+)
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.audience_changes import first_held, new_item_of
@@ -32,80 +37,100 @@ from pknd.storage.store.sources.source_files import (
     sources_with_content,
 )
 
-SHARED_WITH_PLACE = b"place"
+LOCATION_LEAK_DIGEST = b"place"
 """Fake digest that forces republishing a picture that an earlier release shared with its location."""
-ADDED_TO = b"bookmark"
+MERGED_BOOKMARK_DIGEST = b"bookmark"
 """Marker stored as the digest of an existing bookmark to which an import adds tags or a note."""
 _DIGEST_BYTES = 16
 _SHORT_DIGEST_BYTES = 8
-_TELLING_BYTES = 64
+_MIN_DISTINCTIVE_BYTES = 64
 """Size in bytes below which two files may have the same content by chance."""
 
 
-def file_now(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) -> SourceFile:
+def snapshot_file(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) -> SourceFile:
     """Record a file's path and hashes, to recognise it later. Raises OSError if the file is missing."""
-    return SourceFile(path, digest_of(path, parsed), _content_of(path, parsed), tuple(names))
+    return SourceFile(path, digest_of_file(path, parsed), _content_digest(path, parsed), tuple(names))
 
 
-def source_of(
-    db: sqlite3.Connection, file: SourceFile, taken: Collection[Path] = frozenset()
+def find_source(
+    db: sqlite3.Connection, file: SourceFile, matched_paths: Collection[Path] = frozenset()
 ) -> Source | None:
     """Find the item that was published from a file. The file may have moved since."""
-    known = source_at(db, file.path) or _replaced_elsewhere(db, file)
-    return moved_source(db, file, taken) if known is None else known
+    known = source_at(db, file.path) or _find_republished_source(db, file)
+    return find_moved_source(db, file, matched_paths) if known is None else known
 
 
-def moved_source(db: sqlite3.Connection, file: SourceFile, taken: Collection[Path]) -> Source | None:
-    """Find the item of a file by its content. Other files were already matched to the paths in `taken`."""
-    same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
-    if same:
-        return max(same, key=lambda one: _likeness(one.path, file.path))
+def find_moved_source(
+    db: sqlite3.Connection, file: SourceFile, matched_paths: Collection[Path]
+) -> Source | None:
+    """Find the item of a file by its content.
+
+    Other files were already matched to the paths in `matched_paths`.
+    """
+    same_digest = [
+        source
+        for source in sources_with(db, file.digest)
+        if _may_have_moved(source, file.path, matched_paths)
+    ]
+    if same_digest:
+        return max(same_digest, key=lambda source: _common_tail_length(source.path, file.path))
     # Entries of exports have ids, and two of them may have one text. Only files in a zip can be renamed.
-    if not file.content or (file.path.is_relative_to(EXPORTS) and file.path.parent not in ZIPPED_FOLDERS):
+    if not file.content or (
+        file.path.is_relative_to(EXPORTS_ROOT) and file.path.parent not in ZIPPED_FOLDERS
+    ):
         return None
-    alike = [one for one in sources_with_content(db, file.content) if _has_left(one, file.path, taken)]
-    named = [one for one in alike if one.path.name == file.path.name]
-    if named or not is_telling(file.content):
-        return max(named, key=lambda one: _likeness(one.path, file.path), default=None)
+    same_content = [
+        source
+        for source in sources_with_content(db, file.content)
+        if _may_have_moved(source, file.path, matched_paths)
+    ]
+    same_name = [source for source in same_content if source.path.name == file.path.name]
+    if same_name or not is_distinctive(file.content):
+        return max(same_name, key=lambda source: _common_tail_length(source.path, file.path), default=None)
     # Of several files with one content nothing says which this one was.
-    return alike[0] if len(alike) == 1 else None
+    return same_content[0] if len(same_content) == 1 else None
 
 
-def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
+def _find_republished_source(db: sqlite3.Connection, file: SourceFile) -> Source | None:
     """Find a file's new item after another machine republished the file for different readers."""
-    for old in retracted_sources(db, file):
-        if (new := new_item_of(db, old.item)) is not None and path_of(db, new) is None:
-            return Source(old.file, new, first_held(db, new))
+    for old_source in retracted_sources(db, file):
+        if (new_item := new_item_of(db, old_source.item)) is not None and path_of(db, new_item) is None:
+            return Source(old_source.file, new_item, first_held(db, new_item))
     return None
 
 
-def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
-    """Tell whether a published file may have moved to `path`. Old paths in `taken` are already matched."""
-    if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
+def _may_have_moved(source: Source, path: Path, matched_paths: Collection[Path]) -> bool:
+    """Tell whether a published file may have moved to `path`.
+
+    Old paths in `matched_paths` are already matched.
+    """
+    if source.path in matched_paths or source.path.is_relative_to(EXPORTS_ROOT) != path.is_relative_to(
+        EXPORTS_ROOT
+    ):
         return False
-    if are_other_entries(source.path, path):
+    if are_distinct_entries(source.path, path):
         return False
-    return not os.path.lexists(source.path) or canonical(source.path) == path
+    return not os.path.lexists(source.path) or canonical_path(source.path) == path
 
 
-def _likeness(one: Path, other: Path) -> int:
+def _common_tail_length(left: Path, right: Path) -> int:
     """Count the trailing parts that two paths have in common."""
-    return sum(takewhile(bool, map(eq, reversed(one.parts), reversed(other.parts))))
+    return sum(takewhile(bool, map(eq, reversed(left.parts), reversed(right.parts))))
 
 
-def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
+def find_source_path(db: sqlite3.Connection, item: Cid) -> Path | None:
     """Find the existing file that an item is published from, if there is one."""
     # A file that was renamed has left its earlier names.
-    return next((one for one in paths_of(db, {item})[item] if os.path.lexists(one)), None)
+    return next((path for path in paths_of(db, {item})[item] if os.path.lexists(path)), None)
 
 
-def note_on_edit(
-    db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
+def warn_of_source_file(
+    db: sqlite3.Connection, item: Cid, edit_path: str | None, *, is_suggested: bool
 ) -> tuple[str, ...]:
     """Build the message that says whether importing an item's file again will overwrite the user's edit."""
-    path = file_of(db, item)
-    # An edit that was read from the item's own file (`given`) needs no message.
-    if path is None or (given is not None and canonical(Path(given)) == path):
+    path = find_source_path(db, item)
+    # An edit that was read from the item's own file (`edit_path`) needs no message.
+    if path is None or (edit_path is not None and canonical_path(Path(edit_path)) == path):
         return ()
     if is_suggested or merges_edits(db, item):
         return (f"{shown(path)} stays as it is; its later changes are merged with this edit",)
@@ -114,17 +139,17 @@ def note_on_edit(
 
 def merges_edits(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether a change of an item's file is merged with edits, instead of replacing them."""
-    writers = "SELECT count(DISTINCT author) > 1 FROM record WHERE item = ? AND kind = 'note' AND +shown"
-    return keeps_edits(db, item) or bool(db.execute(writers, (item,)).fetchone()[0])
+    query = "SELECT count(DISTINCT author) > 1 FROM record WHERE item = ? AND kind = 'note' AND +shown"
+    return keeps_edits(db, item) or bool(db.execute(query, (item,)).fetchone()[0])
 
 
-def is_here(db: sqlite3.Connection, held: StoredRecord) -> bool:
+def is_content_stored(db: sqlite3.Connection, version: StoredRecord) -> bool:
     """Tell whether the content of a version is completely stored on this machine."""
-    item = held.record.body
-    return not isinstance(item, Item) or item.payload is None or is_complete(db, held.rowid)
+    item = version.record.body
+    return not isinstance(item, Item) or item.payload is None or is_complete(db, version.rowid)
 
 
-def digest_of(path: Path, parsed: ParsedContent) -> bytes:
+def digest_of_file(path: Path, parsed: ParsedContent) -> bytes:
     """Hash a file's metadata and content, to detect later changes."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if parsed.media_type in ONCE_PLAIN_TEXT:
@@ -143,45 +168,45 @@ def digest_of(path: Path, parsed: ParsedContent) -> bytes:
     if parsed.data is not None:
         digest.update(parsed.data)
     elif parsed.path is not None and parsed.is_copied:
-        digest.update(_digest_of_bytes(parsed.path))
+        digest.update(_hash_file(parsed.path))
     elif parsed.path is not None:  # pkn keeps no copy of this file.
-        about = path.stat()
-        digest.update(_state(about.st_size, about.st_mtime_ns))
+        stat = path.stat()
+        digest.update(_encode_stat(stat.st_size, stat.st_mtime_ns))
     return digest.digest()
 
 
 def digest_of_content(data: bytes) -> bytes:
     """Hash a file's content, to recognise the file after it has moved."""
     # Tiny files may be equal by chance. Their shorter hash tells callers to compare names too.
-    size = _DIGEST_BYTES if len(data) >= _TELLING_BYTES else _SHORT_DIGEST_BYTES
+    size = _DIGEST_BYTES if len(data) >= _MIN_DISTINCTIVE_BYTES else _SHORT_DIGEST_BYTES
     return blake2b(data, digest_size=size).digest() if data else b""
 
 
-def is_telling(content: bytes) -> bool:
+def is_distinctive(digest: bytes) -> bool:
     """Tell whether a digest is that of a content which two files will not have by chance."""
-    return len(content) == _DIGEST_BYTES
+    return len(digest) == _DIGEST_BYTES
 
 
-def digest_of_state(size: int, mtime_ns: int) -> bytes:
+def digest_of_stat(size: int, mtime_ns: int) -> bytes:
     """Hash a file's size and mtime. This stands in for the content hash if pkn keeps no copy of the file."""
-    return blake2b(_state(size, mtime_ns), digest_size=_DIGEST_BYTES).digest()
+    return blake2b(_encode_stat(size, mtime_ns), digest_size=_DIGEST_BYTES).digest()
 
 
-def _content_of(path: Path, parsed: ParsedContent) -> bytes:
+def _content_digest(path: Path, parsed: ParsedContent) -> bytes:
     if parsed.data is not None:
         return digest_of_content(parsed.data)
     if parsed.path is None:
         return b""
     if parsed.is_copied:
-        return _digest_of_bytes(parsed.path)
-    about = path.stat()
-    return digest_of_state(about.st_size, about.st_mtime_ns)
+        return _hash_file(parsed.path)
+    stat = path.stat()
+    return digest_of_stat(stat.st_size, stat.st_mtime_ns)
 
 
-def _digest_of_bytes(path: Path) -> bytes:
+def _hash_file(path: Path) -> bytes:
     with path.open("rb") as file:
         return file_digest(file, lambda: blake2b(digest_size=_DIGEST_BYTES)).digest()
 
 
-def _state(size: int, mtime_ns: int) -> bytes:
+def _encode_stat(size: int, mtime_ns: int) -> bytes:
     return f"{size} {mtime_ns}".encode()

@@ -16,11 +16,11 @@ _MAX_CUTTING_DEPTH = 8
 
 def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
     """Tell whether an item is no team's or other person's, and no cutting of such a one."""
-    held = current_version(db, item)
+    version = current_version(db, item)
     for _ in range(_MAX_CUTTING_DEPTH):
-        if held is None or not isinstance(body := held.record.body, Item):
+        if version is None or not isinstance(body := version.record.body, Item):
             return False
-        item, audience = held.record.item_id, held.record.audience
+        item, audience = version.record.item_id, version.record.audience
         if (
             body.feed
             or owner_of(db, item) != me
@@ -29,5 +29,5 @@ def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
             return False
         if body.derived_from is None:
             return True
-        held = get(db, body.derived_from)
+        version = get(db, body.derived_from)
     return False

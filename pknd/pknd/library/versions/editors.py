@@ -37,7 +37,7 @@ def is_admin(state: ItemState, view: PeopleView) -> bool:
     return circle is not None and view.me in circle.admins
 
 
-def governs(state: ItemState, view: PeopleView) -> bool:
+def controls_item(state: ItemState, view: PeopleView) -> bool:
     """Tell whether the user controls an item, as its owner with write access or as an admin of its circle.
 
     Such a user may edit the item whatever its kind, and accept or decline its suggestions.
@@ -46,18 +46,20 @@ def governs(state: ItemState, view: PeopleView) -> bool:
 
 
 def may_edit(state: ItemState, view: PeopleView) -> bool:
-    is_open = state.kind == PAGE and (state.audience is None or state.circle is not None)
-    return governs(state, view) or (is_open and not only_reads(view, state.circle))
+    is_open_page = state.kind == PAGE and (state.audience is None or state.circle is not None)
+    return controls_item(state, view) or (is_open_page and not only_reads(view, state.circle))
 
 
 def check_may_edit(state: ItemState, view: PeopleView) -> None:
     """Raise DomainError unless the user may write an item's next version."""
     check_writer(view, state.circle)
     if not may_edit(state, view):
-        raise refusal(state.kind or "page", cid_text(state.item), in_circle=state.circle is not None)
+        raise not_editable_error(
+            state.kind or "page", cid_text(state.item), in_circle=state.circle is not None
+        )
 
 
-def refusal(kind: str, item: str, *, in_circle: bool) -> DomainError:
+def not_editable_error(kind: str, item: str, *, in_circle: bool) -> DomainError:
     """Build the error for editing an item that only its author may edit."""
     problem = (
         f"this {kind} is not yours, and only its author{' or an admin' if in_circle else ''} can edit it"
@@ -65,7 +67,7 @@ def refusal(kind: str, item: str, *, in_circle: bool) -> DomainError:
     return DomainError(ErrorCode.NOT_YOURS, problem, NextStep(Step.SUGGEST_CHANGE, {"item": item}))
 
 
-def way_to_edit(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> str:
+def editing_mode(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> str:
     """Return how the user may edit an item: DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION or NOT_AT_ALL."""
     if state.circle is not None and state.circle not in view.circles:
         return NOT_AT_ALL

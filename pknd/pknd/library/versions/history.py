@@ -10,8 +10,8 @@ from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
-from pknd.library.versions.item_text import held_versions
-from pknd.library.versions.suggestions import accepted_by_version
+from pknd.library.versions.item_text import load_versions
+from pknd.library.versions.suggestions import suggestions_by_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import StoredRecord
@@ -20,42 +20,44 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, count_versions, numbered_versions
 
 
-def history_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, page: int = 0) -> History:
+def read_history(
+    db: sqlite3.Connection, any_version: StoredRecord, view: PeopleView, page: int = 0
+) -> History:
     """List the stored versions of an item, newest first. `page` paginates from 1, and 0 lists them all."""
-    item = held.record.item_id
+    item = any_version.record.item_id
     total = count_versions(db, item)
     # The original has the number 1, even if it is missing.
-    highest = total if item in VersionIds(db, item) else total + 1
-    before = highest + 1 - (page - 1) * PAGE_LENGTH
-    found = (
+    highest_number = total if item in VersionIds(db, item) else total + 1
+    before = highest_number + 1 - (page - 1) * PAGE_LENGTH
+    numbered = (
         numbered_versions(db, item, before=before, limit=PAGE_LENGTH) if page else numbered_versions(db, item)
     )
-    writers = {
-        version: Contributor(*writer_of(db, view, comment), own=comment.author == view.me)
-        for version, comment in accepted_by_version(db, item).items()
+    suggesters = {
+        version: Contributor(*identify_commenter(db, view, comment), own=comment.author == view.me)
+        for version, comment in suggestions_by_version(db, item).items()
     }
     state = state_of(db, item)
-    concealed = [version for version in held_versions(db, state.late_versions) if is_concealed(db, version)]
-    shapes = (
-        replace(version_of(one, number, state, view), suggested_by=writers.get(one.record.id))
-        for number, one in found
-        if one not in concealed
+    concealed = [version for version in load_versions(db, state.late_versions) if is_concealed(db, version)]
+    descriptions = (
+        replace(describe_version(stored, number, state, view), suggested_by=suggesters.get(stored.record.id))
+        for number, stored in numbered
+        if stored not in concealed
     )
-    return History(cid_text(item), tuple(shapes), total - len(concealed))
+    return History(cid_text(item), tuple(descriptions), total - len(concealed))
 
 
-def version_of(held: StoredRecord, number: int, state: ItemState, view: PeopleView) -> Version:
-    record, item = held.record, held.record.body
+def describe_version(stored: StoredRecord, number: int, state: ItemState, view: PeopleView) -> Version:
+    record, item = stored.record, stored.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
-    name, claimed = view.name(record.author)
+    name, is_self_chosen = view.name(record.author)
     cid = cid_text(record.id)
     return Version(
         id=cid,
         time=record.time,
         author=did_key(record.author),
         author_name=name,
-        author_claimed=claimed,
+        author_claimed=is_self_chosen,
         title=item.title,
         size=0 if item.payload is None else item.payload.size,
         replaces=tuple(map(cid_text, record.replaces)),
@@ -65,11 +67,13 @@ def version_of(held: StoredRecord, number: int, state: ItemState, view: PeopleVi
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
         hidden=None
-        if held.shown
+        if stored.shown
         else "late"
         if record.id in state.late_versions
         else _why_hidden(record, view),
-        writers=tuple(Contributor(*named(view, one), own=one == view.me) for one in item.writers),
+        writers=tuple(
+            Contributor(*identify_person(view, writer), own=writer == view.me) for writer in item.writers
+        ),
     )
 
 
@@ -80,13 +84,13 @@ def _why_hidden(record: Record, view: PeopleView) -> str:
     return "not-author" if is_known else "stranger"
 
 
-def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
+def identify_person(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
     """Return a person's id, their name, and a flag that is true if they chose that name themselves."""
-    name, claimed = view.name(author)
-    return did_key(author), name, claimed
+    name, is_self_chosen = view.name(author)
+    return did_key(author), name, is_self_chosen
 
 
-def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
+def identify_commenter(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
     """Return the id and name of a comment's author, and a flag that is true for a self-chosen name."""
     author = remark.author
     # For an author whom the user does not know, use the name that a peer forwarded with their comments.
@@ -94,4 +98,4 @@ def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple
         name = name_passed_on(db, author)
         if name is not None:
             return did_key(author), name, True
-    return named(view, author)
+    return identify_person(view, author)

@@ -17,12 +17,18 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.contents.reader import ContentReader
-from pknd.library.contents.saved_files import allowed_by, note_saved, note_taken
+from pknd.library.contents.saved_files import record_saved_file, record_saved_versions, widest_copy_audience
 from pknd.library.links.resolved import links_in
-from pknd.library.links.tables import missing_in
+from pknd.library.links.tables import missing_page_links
 from pknd.library.references import find_item
-from pknd.library.versions.author_view import content_of
-from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of, wording_for
+from pknd.library.versions.author_view import stream_bytes
+from pknd.library.versions.item_text import (
+    ItemText,
+    current_text,
+    load_versions,
+    merge_version_texts,
+    plan_version_merge,
+)
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import StoredRecord
@@ -30,109 +36,124 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
 
-async def fetch_shown(
+async def fetch_for_display(
     store: Store, contents: ContentReader, ref: str, timeout_s: float
 ) -> tuple[StoredRecord, ItemText | None]:
     """Find the version to show for `ref`. Also return the merged text, if several versions make it up."""
 
     def find(db: sqlite3.Connection) -> tuple[StoredRecord, bool]:
-        held = find_item(db, ref)
-        state = state_of(db, held.record.item_id)
-        is_plain = state.text_merge.merged == (held.record.id,) and not state.text_merge.awaited
+        version = find_item(db, ref)
+        state = state_of(db, version.record.item_id)
+        is_single_version = state.text_merge.merged == (version.record.id,) and not state.text_merge.awaited
         # `ITEM@3` picks one version.
-        return held, split_version(ref)[1] is None and state.is_current(held.record.id) and not is_plain
+        return version, split_version(ref)[1] is None and state.is_current(
+            version.record.id
+        ) and not is_single_version
 
-    held, is_merged = await store.read(find)
+    version, is_merged = await store.read(find)
     if not is_merged:
-        return held, None
-    item = held.record.item_id
-    await _fetch(store, contents.bring_once, lambda db: state_of(db, item).text_merge, timeout_s)
+        return version, None
+    item = version.record.item_id
+    await _fetch_missing_texts(
+        store, contents.download_optional, lambda db: state_of(db, item).text_merge, timeout_s
+    )
     if text := await store.read(lambda db: current_text(db, store.files, item)):
         return text.versions[0], text if len(text.versions) > 1 else None
-    return held, None
+    return version, None
 
 
-async def fetch_current(
+async def fetch_current_text(
     store: Store, contents: ContentReader, item: Cid, timeout_s: float
 ) -> ItemText | None:
     """Read an item's text as its readers see it, fetching it if needed. None if it is unavailable."""
-    await _fetch(store, contents.bring, lambda db: state_of(db, item).text_merge, timeout_s)
+    await _fetch_missing_texts(store, contents.download, lambda db: state_of(db, item).text_merge, timeout_s)
     return await store.read(lambda db: current_text(db, store.files, item))
 
 
-async def fetch_versions(
-    store: Store, contents: ContentReader, wanted: Sequence[StoredRecord], timeout_s: float
+async def fetch_merged_text(
+    store: Store, contents: ContentReader, versions: Sequence[StoredRecord], timeout_s: float
 ) -> ItemText | None:
-    """Merge the texts of the `wanted` versions, or return None if that fails.
+    """Merge the texts of the `versions` versions, or return None if that fails.
 
     Missing texts are fetched from peers for at most `timeout_s` seconds.
     """
-    await _fetch(store, contents.bring, lambda db: wording_for(db, wanted), timeout_s)
-    return await store.read(lambda db: text_of(db, store.files, wanted))
+    await _fetch_missing_texts(
+        store, contents.download, lambda db: plan_version_merge(db, versions), timeout_s
+    )
+    return await store.read(lambda db: merge_version_texts(db, store.files, versions))
 
 
-async def _fetch(
+async def _fetch_missing_texts(
     store: Store,
-    bring: Callable[[StoredRecord, float], Awaitable[bool]],
-    wording: Callable[[sqlite3.Connection], TextMerge],
+    download: Callable[[StoredRecord, float], Awaitable[bool]],
+    read_plan: Callable[[sqlite3.Connection], TextMerge],
     timeout_s: float,
 ) -> None:
     clock, tried = asyncio.get_running_loop().time, set[Cid]()
     deadline = clock() + timeout_s
 
-    def missing(db: sqlite3.Connection) -> StoredRecord | None:
-        found = wording(db)
-        texts = held_versions(db, [cid for cid in (*found.merged, *found.awaited) if cid not in tried])
+    def find_missing(db: sqlite3.Connection) -> StoredRecord | None:
+        wording = read_plan(db)
+        candidates = load_versions(
+            db, [cid for cid in (*wording.merged, *wording.awaited) if cid not in tried]
+        )
         return next(
-            (one for one in texts if mergeable_type(one.record) and not is_complete(db, one.rowid)), None
+            (
+                stored
+                for stored in candidates
+                if mergeable_type(stored.record) and not is_complete(db, stored.rowid)
+            ),
+            None,
         )
 
-    while clock() < deadline and (held := await store.read(missing)) is not None:
-        tried.add(held.record.id)
+    while clock() < deadline and (version := await store.read(find_missing)) is not None:
+        tried.add(version.record.id)
         # If there is no room to store the text, the versions stay unmerged, and the reader is told so.
         with contextlib.suppress(DomainError):
-            await bring(held, max(deadline - clock(), 0.0))
+            await download(version, max(deadline - clock(), 0.0))
 
 
-def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: ItemText | None) -> ItemDetail:
+def with_merged_text(db: sqlite3.Connection, detail: ItemDetail, merged: ItemText | None) -> ItemDetail:
     """Replace the text, title, tags and links in an item's detail by those of the merged versions."""
-    if joined is None:
+    if merged is None:
         return replace(detail, shown=(detail.id,))
-    linked, targets = joined_links(db, joined)
+    linked, targets = merged_text_links(db, merged)
     return replace(
         detail,
-        shown=tuple(map(cid_text, joined.ids)),
-        text=joined.text,
-        size=len(joined.text.encode()),
-        title=joined.title,
-        tags=joined.tags,
+        shown=tuple(map(cid_text, merged.ids)),
+        text=merged.text,
+        size=len(merged.text.encode()),
+        title=merged.title,
+        tags=merged.tags,
         linked=linked,
         targets=targets,
-        missing_links=missing_in(db, joined.versions[0].record, joined.text, targets),
+        missing_links=missing_page_links(db, merged.versions[0].record, merged.text, targets),
     )
 
 
-def joined_links(db: sqlite3.Connection, joined: ItemText) -> tuple[tuple[Linked, ...], dict[str, str]]:
+def merged_text_links(db: sqlite3.Connection, merged: ItemText) -> tuple[tuple[Linked, ...], dict[str, str]]:
     """Return the items that a merged text links to, and a map from each link to an item id."""
-    links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
-    linked = dict.fromkeys(one for found, _ in links for one in found)
+    links = [links_in(db, version.record, merged.text) for version in reversed(merged.versions)]
+    linked = dict.fromkeys(linked_item for linked_items, _ in links for linked_item in linked_items)
     return tuple(linked), {href: item for _, targets in links for href, item in targets.items()}
 
 
-async def joined_payload(
-    env: Environment, joined: ItemText, first: int, last: int | None, *, hidden: bool, saves: bool
+async def stream_merged_text(
+    env: Environment, merged: ItemText, first: int, last: int | None, *, hidden: bool, saves: bool
 ) -> PayloadContent:
     """Return the bytes `first:last` of a merged text as a stream.
 
     `hidden` includes the user's hidden comments. Either flag records the text as saved to a file.
     """
-    store, me, data = env.store, env.keys.author, joined.text.encode()
-    records = [one.record for one in joined.versions]
-    record = next((one for one in records if one.author != me), records[0])
+    store, me, data = env.store, env.keys.author, merged.text.encode()
+    records = [version.record for version in merged.versions]
+    record = next((candidate for candidate in records if candidate.author != me), records[0])
     if hidden or saves:
-        await note_saved(store, data, len(data), allowed_by(record, me), item=record.item_id, is_text=True)
-        await note_taken(store, records)
+        await record_saved_file(
+            store, data, len(data), widest_copy_audience(record, me), item=record.item_id, is_text=True
+        )
+        await record_saved_versions(store, records)
     if hidden:  # Put the user's hidden comments back.
-        data = (await store.read(lambda db: joined.own_text(db, store.files, me))).encode()
+        data = (await store.read(lambda db: merged.with_hidden_comments(db, store.files, me))).encode()
     name = record.body.name if isinstance(record.body, Item) else None
-    return content_of(data, joined.media_type, name, first, last)
+    return stream_bytes(data, merged.media_type, name, first, last)

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ItemKind
-from pknd.library.versions.item_text import held_versions, read_wording
+from pknd.library.versions.item_text import load_versions, read_merged_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import new_item_within, shown_item_of
@@ -22,32 +22,34 @@ from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import state_of
 
 
-def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[StoredRecord]:
+def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[StoredRecord]:
     """Find the versions of an item that have these ids, newest first.
 
     Raises:
         DomainError: a version is not stored, or the item's audience has changed since it was written.
     """
-    found = []
-    for text in set(ids):
+    versions = []
+    for version_id in set(ids):
         try:
-            cid = parse_cid(text)
+            cid = parse_cid(version_id)
         except ValueError:
-            raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{text!r} is no version", "edit it again") from None
-        held = get(db, cid)
-        if held is None or not held.record.is_item or held.record.item_id != item:
+            raise DomainError(
+                ErrorCode.NO_SUCH_ITEM, f"{version_id!r} is no version", "edit it again"
+            ) from None
+        stored = get(db, cid)
+        if stored is None or not stored.record.is_item or stored.record.item_id != item:
             if new_item_within(db, cid, cid) == item or (
-                held and shown_item_of(db, held.record.item_id) == item
+                stored and shown_item_of(db, stored.record.item_id) == item
             ):
                 step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})
                 problem = "its readers were changed while you wrote, so nothing was saved"
                 raise DomainError(ErrorCode.NO_SUCH_ITEM, problem, Notice("see who reads it now", step))
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit it again")
-        found.append(held)
-    return sorted(found, key=lambda one: (one.record.time, one.record.id), reverse=True)
+        versions.append(stored)
+    return sorted(versions, key=lambda version: (version.record.time, version.record.id), reverse=True)
 
 
-def kind_after(state: ItemState, edited: Record) -> ItemKind:
+def kind_after_edit(state: ItemState, edited: Record) -> ItemKind:
     """Decide the kind (note, page, ...) of the version that results from editing the version `edited`.
 
     Editing an old version never changes whether the item is a page.
@@ -55,61 +57,69 @@ def kind_after(state: ItemState, edited: Record) -> ItemKind:
     return ItemKind(state.kind if state.kind and PAGE in (state.kind, edited.kind) else edited.kind)
 
 
-def replaced_with(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ...]:
+def find_replaced_ids(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ...]:
     """List the versions that a new version replaces: the edited ones (`bases`) and their ancestors.
 
     The whole history is not read, because each edited version already lists the ancestors that are needed.
     """
-    held = held_versions(db, list(bases))
-    older = held_versions(db, {cid for one in held for cid in one.record.replaces})
-    own = [one for one in (*held, *older) if one.record.item_id == held[0].record.item_id]
-    own.sort(key=lambda one: (one.record.time, one.record.id), reverse=True)
-    return replaced_by(own, [one.record.id for one in held])
+    base_versions = load_versions(db, list(bases))
+    parents = load_versions(db, {cid for version in base_versions for cid in version.record.replaces})
+    item_versions = [
+        version
+        for version in (*base_versions, *parents)
+        if version.record.item_id == base_versions[0].record.item_id
+    ]
+    item_versions.sort(key=lambda version: (version.record.time, version.record.id), reverse=True)
+    return order_replaced_ids(item_versions, [version.record.id for version in base_versions])
 
 
-def replaced_by(held: Sequence[StoredRecord], bases: Iterable[Cid]) -> tuple[Cid, ...]:
+def order_replaced_ids(versions: Sequence[StoredRecord], bases: Iterable[Cid]) -> tuple[Cid, ...]:
     """List the versions that an edit replaces: the edited versions and their ancestors."""
-    ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
-    first = ancestry.newest(bases)
-    before = ancestry.upto(first)
-    older = [one.record for one in held if one.record.id in before]
+    ancestry = Ancestry({version.record.id: version.record.replaces for version in versions})
+    newest_bases = ancestry.newest(bases)
+    ancestor_ids = ancestry.upto(newest_bases)
+    ancestors = [version.record for version in versions if version.record.id in ancestor_ids]
     # By what each author replaced, since clocks may be wrong.
-    outdated = {(record.author, cid) for record in older for cid in record.replaces}
-    last = [record.id for record in older if (record.author, record.id) not in outdated]
+    outdated = {(record.author, cid) for record in ancestors for cid in record.replaces}
+    newest_per_author = [record.id for record in ancestors if (record.author, record.id) not in outdated]
     # The list is cut at a limit, so each author's newest version goes near the front. If it were cut off,
     # a reader who lacks the later versions would think that it is still current.
-    ordered = dict.fromkeys((*first, *last, *(record.id for record in older)))
+    ordered = dict.fromkeys((*newest_bases, *newest_per_author, *(record.id for record in ancestors)))
     return tuple(ordered)[:REPLACES]
 
 
-def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -> tuple[str, ...]:
+def warn_of_concurrent_versions(
+    db: sqlite3.Connection, files: BlockFiles, new_version: Record
+) -> tuple[str, ...]:
     """Return a warning if an item's concurrent versions conflict, or cannot be merged."""
-    state = state_of(db, written.item_id)
-    if written.id in state.late_versions:
+    state = state_of(db, new_version.item_id)
+    if new_version.id in state.late_versions:
         return ("an admin has erased words of it meanwhile, so your edit is not shown; it becomes a draft",)
     if len(state.readable_versions) < 2:
         return ()
-    step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(written.item_id)})
-    text = read_wording(db, files, state.text_merge)
-    shown = state.text_merge.merged if text is None else text.ids
-    if len(shown) < len(state.readable_versions):
-        behind = "" if written.id in shown else ", and readers see another one first"
-        return (Notice(f"it has {len(state.readable_versions)} current versions now{behind}", step),)
+    step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(new_version.item_id)})
+    text = read_merged_text(db, files, state.text_merge)
+    shown_ids = state.text_merge.merged if text is None else text.ids
+    if len(shown_ids) < len(state.readable_versions):
+        order_phrase = "" if new_version.id in shown_ids else ", and readers see another one first"
+        return (Notice(f"it has {len(state.readable_versions)} current versions now{order_phrase}", step),)
     if text is not None and text.conflicts:
         places = "one place" if text.conflicts == 1 else f"{text.conflicts} places"
         return (
-            Notice(f"it has {len(shown)} current versions now, and shows both wordings in {places}", step),
+            Notice(
+                f"it has {len(shown_ids)} current versions now, and shows both wordings in {places}", step
+            ),
         )
     return ()
 
 
-def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
+def warn_of_kind_change(db: sqlite3.Connection, new_version: Record) -> tuple[str, ...]:
     """Return a warning if a note or other item has become a wiki page: older pkn hides co-authors' edits."""
-    first = get(db, written.item_id)
+    first = get(db, new_version.item_id)
     if (
-        written.audience != PRIVATE
+        new_version.audience != PRIVATE
         and first is not None
-        and first.record.kind != written.kind == ItemKind.PAGE
+        and first.record.kind != new_version.kind == ItemKind.PAGE
     ):
         return (f"it began as a {first.record.kind}, so an older pkn shows only its first author's edits",)
     return ()

@@ -11,9 +11,9 @@ from pkn_protocol.control.items import THROUGH_AUTHOR, ItemDetail, TextState, Wa
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.suggestions import HEADING
-from pknd.library.versions.editors import accepting_device, governs, is_admin, way_to_edit
+from pknd.library.versions.editors import accepting_device, controls_item, editing_mode, is_admin
 from pknd.library.versions.item_text import ItemText
-from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
+from pknd.library.versions.suggestions import OPEN, apply_edits, edits_sent_by, suggestions_among
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
@@ -21,56 +21,60 @@ from pknd.storage.store.records.states import state_of
 
 
 def with_suggestions(
-    db: sqlite3.Connection, held: Sequence[StoredRecord], shown: Sequence[Comment]
+    db: sqlite3.Connection, stored_comments: Sequence[StoredRecord], comments: Sequence[Comment]
 ) -> list[Comment]:
     """Add to each comment the change that it suggests, if any."""
-    found = {cid_text(one.record.id): one for one in suggestions_among(db, held)}
+    suggestions = {
+        cid_text(suggestion.record.id): suggestion for suggestion in suggestions_among(db, stored_comments)
+    }
 
-    def described(comment: Comment) -> Comment:
-        if (one := found.get(comment.id)) is None or comment.edited is not None:
+    def add_suggestion(comment: Comment) -> Comment:
+        if (suggestion := suggestions.get(comment.id)) is None or comment.edited is not None:
             return comment
         change = SuggestedChange(
-            state=one.state,
-            diff=one.patch.diff and f"--- before\n+++ suggested\n{one.patch.diff}",
+            state=suggestion.state,
+            diff=suggestion.patch.diff and f"--- before\n+++ suggested\n{suggestion.patch.diff}",
             message=f"\n{comment.text}".rpartition(f"\n{HEADING}\n")[0].strip(),
-            title=one.patch.title,
-            tags_added=one.patch.tags_added,
-            tags_removed=one.patch.tags_removed,
-            is_edit=one.patch.is_edit,
-            decision=None if one.decision is None else cid_text(one.decision.id),
+            title=suggestion.patch.title,
+            tags_added=suggestion.patch.tags_added,
+            tags_removed=suggestion.patch.tags_removed,
+            is_edit=suggestion.patch.is_edit,
+            decision=None if suggestion.decision is None else cid_text(suggestion.decision.id),
         )
         return replace(comment, suggestion=change)
 
-    return [described(comment) for comment in shown]
+    return [add_suggestion(comment) for comment in comments]
 
 
-def with_editors(
-    db: sqlite3.Connection, held: StoredRecord, detail: ItemDetail, view: PeopleView
+def with_edit_rights(
+    db: sqlite3.Connection, version: StoredRecord, detail: ItemDetail, view: PeopleView
 ) -> ItemDetail:
     """Add to `detail` how the user can edit the item."""
-    state = state_of(db, held.record.item_id)
-    way = way_to_edit(db, state, view)
+    state = state_of(db, version.record.item_id)
+    mode = editing_mode(db, state, view)
     return replace(
         detail,
-        editing=way,
-        waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
-        decides=governs(state, view),
+        editing=mode,
+        waiting=_preview_pending_edits(db, version, detail, view)
+        if mode == THROUGH_AUTHOR and version.head
+        else None,
+        decides=controls_item(state, view),
         admin=is_admin(state, view),
         reader=only_reads(view, state.circle),
         friends_edit=accepting_device(db, state) is not None,
     )
 
 
-def _waiting(
-    db: sqlite3.Connection, held: StoredRecord, detail: ItemDetail, view: PeopleView
+def _preview_pending_edits(
+    db: sqlite3.Connection, version: StoredRecord, detail: ItemDetail, view: PeopleView
 ) -> WaitingEdits | None:
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         return None
-    page, shown = (
-        ItemText((held,), detail.text, detail.title, detail.tags, detail.media_type or ""),
+    page, shown_ids = (
+        ItemText((version,), detail.text, detail.title, detail.tags, detail.media_type or ""),
         detail.shown,
     )
-    for cid, one in edits_by(db, held.record.item_id, view.me).items():
-        if one.state == OPEN and len(shown) < REPLACES and (changed := with_edits(page, [one])):
-            page, shown = changed, (*shown, cid_text(cid))
-    return None if shown == detail.shown else WaitingEdits(page.text, page.title, page.tags, shown)
+    for cid, edit in edits_sent_by(db, version.record.item_id, view.me).items():
+        if edit.state == OPEN and len(shown_ids) < REPLACES and (changed := apply_edits(page, [edit])):
+            page, shown_ids = changed, (*shown_ids, cid_text(cid))
+    return None if shown_ids == detail.shown else WaitingEdits(page.text, page.title, page.tags, shown_ids)

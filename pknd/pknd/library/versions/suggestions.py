@@ -21,14 +21,14 @@ from pknd.storage.store.records.remarks import REMARKS, own_remarks, remarks_on
 from pknd.storage.store.records.states import state_of
 
 OPEN = "open"
-MARKED = f"kind = 'comment' AND {REMARKS} AND mark NOT NULL"
+MARKED_COMMENT_SQL = f"kind = 'comment' AND {REMARKS} AND mark NOT NULL"
 """SQL for comments that may carry a decision or a verdict."""
-_DIFF_CHARS = 512 * 1024
+_MAX_DIFF_CHARS = 512 * 1024
 """Limit on the total diff size read per author of suggestions. A patch can unpack to 500 times its size."""
 
 
 @value_class
-class Suggested:
+class StoredSuggestion:
     """Comment that suggests a change to an item."""
 
     record: Record
@@ -41,38 +41,45 @@ class Suggested:
         return mark_of(self.decision) or OPEN
 
 
-def suggestions_among(db: sqlite3.Connection, comments: Sequence[StoredRecord]) -> list[Suggested]:
+def suggestions_among(db: sqlite3.Connection, comments: Sequence[StoredRecord]) -> list[StoredSuggestion]:
     """Find the suggested changes in an item's comments, each with the reply that accepts or declines it."""
-    found, used = [], Counter[AuthorId]()
-    for record in (one.record for one in reversed(comments)):
+    patches, chars_by_author = [], Counter[AuthorId]()
+    for record in (comment.record for comment in reversed(comments)):
         if (
             isinstance(record.body, Comment)
-            and used[record.author] < _DIFF_CHARS
+            and chars_by_author[record.author] < _MAX_DIFF_CHARS
             and (patch := patch_of(record))
         ):
-            used[record.author] += len(patch.diff)
+            chars_by_author[record.author] += len(patch.diff)
             if hunks_of(patch.diff) is not None:
-                found.append((record, record.body.base, patch))
-    decided = decisions_on(db, comments[0].record.item_id) if found else {}
-    return [Suggested(record, base, patch, decided.get(record.id)) for record, base, patch in reversed(found)]
+                patches.append((record, record.body.base, patch))
+    decisions = decisions_on(db, comments[0].record.item_id) if patches else {}
+    return [
+        StoredSuggestion(record, base, patch, decisions.get(record.id))
+        for record, base, patch in reversed(patches)
+    ]
 
 
-def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
+def edits_sent_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, StoredSuggestion]:
     """Find the edits that `author` sent to a page's owner to apply, by comment id, oldest first.
 
     An edit is a suggested change that the owner's machine may accept automatically. It does so only for
     people whom the owner trusts.
     """
-    sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
-    return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
+    sent = [comment for comment in reversed(own_remarks(db, item, "comment", author)) if comment.shown]
+    return {
+        suggestion.record.id: suggestion
+        for suggestion in suggestions_among(db, sent)
+        if suggestion.patch.is_edit
+    }
 
 
-def with_edits(base: ItemText, edits: Sequence[Suggested]) -> ItemText | None:
+def apply_edits(base: ItemText, edits: Sequence[StoredSuggestion]) -> ItemText | None:
     """Apply suggested changes in order to a text, its title and its tags. Return None if a diff does not fit.
 
     This can be slow, so call it outside the event loop.
     """
-    for patch in (one.patch for one in edits):
+    for patch in (edit.patch for edit in edits):
         if (text := patched(base.text, patch.diff)) is None:
             return None
         tags = merge_tags(patch.tags_removed, [base.tags, patch.tags_added])
@@ -86,41 +93,41 @@ def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
     Only replies by the item's owner or a circle admin count. An acceptance overrides a refusal.
     """
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ? AND {MARKED}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ? AND {MARKED_COMMENT_SQL}"  # noqa: S608
         " AND understood ORDER BY time DESC, id DESC",
         (item,),
     ).fetchall()
     state = state_of(db, item) if rows else ItemState(item)
     replies = [
-        one
-        for one in map(held_of_row, rows)
-        if one.record.author == state.owner
+        comment
+        for comment in map(held_of_row, rows)
+        if comment.record.author == state.owner
         or (
             state.circle is not None
-            and one.record.audience == state.circle
-            and has_admin_right(db, one.record)
+            and comment.record.audience == state.circle
+            and has_admin_right(db, comment.record)
         )
     ]
     return {
-        one.record.body.about: one.record
+        reply.record.body.about: reply.record
         for mark in (DECLINED, ACCEPTED)
-        for one in replies
-        if isinstance(one.record.body, Comment) and one.record.body.mark == mark
+        for reply in replies
+        if isinstance(reply.record.body, Comment) and reply.record.body.mark == mark
     }
 
 
-def waiting_suggestions(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> list[Suggested]:
+def find_open_suggestions(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> list[StoredSuggestion]:
     """List the suggestions on some items that are neither accepted nor declined."""
-    found = (suggestions_among(db, remarks_on(db, item, now=now).comments) for item in items)
-    return [one for on_item in found for one in on_item if one.state == OPEN]
+    per_item = (suggestions_among(db, remarks_on(db, item, now=now).comments) for item in items)
+    return [suggestion for suggestions in per_item for suggestion in suggestions if suggestion.state == OPEN]
 
 
-def accepted_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
+def suggestions_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
     """Map the ids of an item's versions made by accepting a suggestion to the comment that suggested it."""
     return {
-        version: held.record
+        version: comment.record
         for cid, reply in decisions_on(db, item).items()
-        if isinstance(reply.body, Comment) and (held := get(db, cid)) is not None
+        if isinstance(reply.body, Comment) and (comment := get(db, cid)) is not None
         for version in reply.body.base
     }
 

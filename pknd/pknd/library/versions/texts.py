@@ -23,28 +23,28 @@ from pknd.storage.store.records.lookup import StoredRecord, get
 T = TypeVar("T")
 
 
-class VersionTexts:
+class VersionTextLoader:
     """Loader of the texts of item versions. All its downloads share one timeout."""
 
     def __init__(self, env: Environment, contents: ContentReader, timeout_s: float) -> None:
         self._env = env
         self._contents = contents
         self._deadline = env.monotonic() + timeout_s
-        self.known: dict[Cid, str | None] = {}  # None marks a text that is unavailable.
+        self.loaded: dict[Cid, str | None] = {}  # None marks a text that is unavailable.
 
-    async def need(self, held: StoredRecord) -> str:
+    async def load(self, version: StoredRecord) -> str:
         """Return the text of a version, fetching it if needed.
 
         Raises:
             DomainError: it is not a text, is too long, or is unavailable.
         """
-        item = held.record.body
+        item = version.record.body
         if not isinstance(item, Item) or (item.payload is not None and not is_text(item.payload)):
-            title = item.title if isinstance(item, Item) else held.record.kind
+            title = item.title if isinstance(item, Item) else version.record.kind
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{title!r} is not a text",
-                NextStep(Step.RESTORE_VERSION, {"item": cid_text(held.record.item_id)}),
+                NextStep(Step.RESTORE_VERSION, {"item": cid_text(version.record.item_id)}),
             )
         if item.payload is not None and item.payload.size > SHOWN_TEXT_BYTES:
             raise DomainError(
@@ -53,28 +53,28 @@ class VersionTexts:
                 "get the versions as files, and compare those",
             )
         if item.payload is not None:
-            await self._contents.need(held, self._left())
-        text = await self._read(held)
+            await self._contents.require(version, self._seconds_left())
+        text = await self._read(version)
         if text is None:
             raise DomainError(ErrorCode.UNREACHABLE, f"the text of {item.title!r} cannot be read")
-        self.known[held.record.id] = text
+        self.loaded[version.record.id] = text
         return text
 
-    async def look_for(self, cid: Cid) -> None:
-        """Fetch the text of the version `cid` and cache it in `self.known`. Cache None if that fails."""
-        held = await self._env.store.read(lambda db: get(db, cid))
-        self.known[cid] = None
-        if held is not None:
+    async def try_load(self, cid: Cid) -> None:
+        """Fetch the text of the version `cid` and cache it in `self.loaded`. Cache None if that fails."""
+        version = await self._env.store.read(lambda db: get(db, cid))
+        self.loaded[cid] = None
+        if version is not None:
             with contextlib.suppress(DomainError):
-                await self.need(held)
+                await self.load(version)
 
-    async def _read(self, held: StoredRecord) -> str | None:
-        item, files = held.record.body, self._env.store.files
+    async def _read(self, version: StoredRecord) -> str | None:
+        item, files = version.record.body, self._env.store.files
         if isinstance(item, Item) and item.payload is None:
             return ""
-        return await self._env.store.read(lambda db: read_text(db, files, held, most=SHOWN_TEXT_BYTES))
+        return await self._env.store.read(lambda db: read_text(db, files, version, most=SHOWN_TEXT_BYTES))
 
-    def _left(self) -> float:
+    def _seconds_left(self) -> float:
         return max(self._deadline - self._env.monotonic(), 0.0)
 
 
@@ -86,21 +86,21 @@ class MissingText(LookupError):
         self.cid = cid
 
 
-def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
-    """Make a function that returns a version's text from `known`, a map of version ids to loaded texts.
+def make_text_lookup(loaded: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
+    """Make a function that returns a version's text from `loaded`, a map of version ids to loaded texts.
 
     The function raises MissingText for an id that is not in the map. None means the text is unavailable.
     """
 
-    def text_of(cid: Cid) -> str | None:
-        if cid not in known:
+    def look_up(cid: Cid) -> str | None:
+        if cid not in loaded:
             raise MissingText(cid)
-        return known[cid]
+        return loaded[cid]
 
-    return text_of
+    return look_up
 
 
-async def compared(work: Callable[[], T]) -> T:
+async def compare_in_thread(work: Callable[[], T]) -> T:
     """Run `work`, which compares or merges texts, in a thread, and return its result.
 
     Raises:
@@ -116,10 +116,10 @@ async def compared(work: Callable[[], T]) -> T:
         ) from None
 
 
-def check_marks(text: str, sources: Sequence[str]) -> None:
-    if marks := marks_left(text, sources):
+def check_no_conflict_marks(text: str, sources: Sequence[str]) -> None:
+    if mark_count := marks_left(text, sources):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"{marks} marks of conflicts are still in the text",
+            f"{mark_count} marks of conflicts are still in the text",
             "keep one wording of each, and take out the lines that begin with <<<<<<<, ======= and >>>>>>>",
         )

@@ -115,7 +115,7 @@ class Reach:
         # As a task, so that a full disk is logged and the daemon goes on closing.
         await asyncio.wait([self._tasks.begin(self.memory.save())])
 
-    def met(self, connection: Connection) -> None:
+    def on_connected(self, connection: Connection) -> None:
         """Note a new connection."""
         self._sent_messages[connection] = _SentMessages()
         # Neighbours on the local network have public addresses too in IPv6, which therefore proves nothing.
@@ -124,7 +124,7 @@ class Reach:
             self.addresses.was_dialled = True
         self._wake.set()
 
-    def ended(self, connection: Connection) -> None:
+    def on_disconnected(self, connection: Connection) -> None:
         """Note the end of a connection."""
         self._sent_messages.pop(connection, None)
         self.public_addresses.pending_reports.pop(connection, None)

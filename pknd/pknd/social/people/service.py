@@ -118,7 +118,7 @@ class People:
                     await self._env.store.write(lambda db: grant_admins(db, view))
             self.view = await self._hide_leads(view)
         if grants and self._publisher is not None:
-            self._publisher.announce_wire(grants)
+            self._publisher.announce_stored(grants)
         await self._note_members()
         self._env.store.changes.tell(Topic.PEOPLE)
         if view.near != before:
@@ -326,7 +326,7 @@ class People:
 
         grants = await env.store.write(work)
         if grants and self._publisher is not None:
-            self._publisher.announce_wire(grants)
+            self._publisher.announce_stored(grants)
 
     def may_get_key(self, circle: str, reader: AuthorId) -> bool:
         """Tell whether a reader gets a circle's key now. The readers of an earlier state wait."""
@@ -350,7 +350,7 @@ class People:
         """Take note of new rosters and choices of named circles; give the grants to members."""
         await self.refresh()
         if grants and self._publisher is not None:
-            self._publisher.announce_wire(grants)
+            self._publisher.announce_stored(grants)
         await self.changed.tell()
 
     async def _found(self, ref: str) -> AuthorId:

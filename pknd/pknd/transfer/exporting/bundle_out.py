@@ -27,7 +27,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.library.contents.reader import ContentReader
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
@@ -228,7 +228,7 @@ def _contents_of(db: sqlite3.Connection, rows: Sequence[int], scopes: Collection
     needed = dict.fromkeys(
         cid for one in states for cid in (*one.heads, *versions_in_plan(one.text_merge.plan))
     )
-    packed = (held for held in held_versions(db, needed) if not held.scope or held.scope in scopes)
+    packed = (held for held in load_versions(db, needed) if not held.scope or held.scope in scopes)
     return [replace(described(db, held), is_plain=True) for held in packed]
 
 

@@ -10,11 +10,11 @@ from pkn_protocol.amounts import count
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
-from pknd.library.contents.parts import part_reader
+from pknd.library.contents.parts import make_range_reader
 from pknd.library.contents.reader import ContentReader
+from pknd.library.versions.incomplete_text import AWAITED_CHANGE_WARNING, incomplete_text_warning
 from pknd.library.versions.item_text import ItemText
-from pknd.library.versions.shown_text import fetch_current
-from pknd.library.versions.unshown import AWAITED, unshown
+from pknd.library.versions.shown_text import fetch_current_text
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get_row
@@ -61,20 +61,20 @@ class MissingContents:
     async def _merge(self, one: Exported) -> None:
         store = self._env.store
         # The peers were asked for a missing content just now.
-        text = await fetch_current(
+        text = await fetch_current_text(
             store, self._contents, one.item, self._timeout_s * (one.row not in self.missing)
         )
         state = await store.read(lambda db: state_of(db, one.item))
         is_awaited = not set(state.heads) <= set(state.readable_versions)
-        self.unshown[one.row] = unshown(len(state.text_merge.unmerged), is_awaited=is_awaited)
-        notes = [unshown(len(state.text_merge.unmerged), is_awaited=False)]
+        self.unshown[one.row] = incomplete_text_warning(len(state.text_merge.unmerged), is_awaited=is_awaited)
+        notes = [incomplete_text_warning(len(state.text_merge.unmerged), is_awaited=False)]
         if text is not None:
             self.joined[one.row] = text
             if is_awaited:
                 self.missing.pop(one.row, None)
                 self.earlier.add(one.row)
                 one.time = text.versions[0].record.time
-                notes.append(AWAITED)
+                notes.append(AWAITED_CHANGE_WARNING)
             if text.conflicts:
                 notes.append(f"It has more than one wording in {count(text.conflicts, 'place')}.")
         self.notes += [FileNote(one.title, said[0].lower() + said[1:-1]) for said in notes if said]
@@ -84,7 +84,7 @@ class MissingContents:
         problem = "no connected computer has its content"
         if held is not None:
             try:
-                if await self._contents.bring(held, self._timeout_s):
+                if await self._contents.download(held, self._timeout_s):
                     return
             except DomainError as error:
                 problem = error.line()
@@ -94,9 +94,9 @@ class MissingContents:
 def pieces(store: Store, payload: Payload) -> Iterator[bytes]:
     """Read a complete content piece by piece; blocking.
 
-    Raises, as `part_reader`:
+    Raises, as `make_range_reader`:
         LookupError, BadManifest, BadChunk, OriginalChanged.
     """
-    read = part_reader(store, payload)
+    read = make_range_reader(store, payload)
     for at in range(0, payload.size, _PIECE_BYTES):
         yield read(at, _PIECE_BYTES)

@@ -20,9 +20,9 @@ from pknd.finding.search.service import Queries
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.wordings import with_remark
-from pknd.library.contents.saved_files import note_saved
+from pknd.library.contents.saved_files import record_saved_file
 from pknd.library.items import Items
-from pknd.library.versions.unshown import unshown_in
+from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
@@ -90,7 +90,9 @@ class FeedWriter:
 
     async def note_saved(self, text: bytes, choice: FeedChoice) -> None:
         """Remember the readers of a feed that is written to a file."""
-        await note_saved(self._env.store, text, len(text), find_audience(self._people.view, choice.audience))
+        await record_saved_file(
+            self._env.store, text, len(text), find_audience(self._people.view, choice.audience)
+        )
 
     def labelled(self, choice: FeedChoice) -> FeedChoice:
         """Name the audience as the summaries of items do, however it was typed."""
@@ -140,7 +142,7 @@ class FeedWriter:
             # Newer pictures and documents must not hide a podcast's episodes.
             enough = len(found) + choice.limit
             while len(found) < enough:
-                batch = await self.items.listed(page)
+                batch = await self.items.list_items(page)
                 found += [item for item in batch.items if _fits(choice, item)]
                 if batch.cursor is None:
                     break
@@ -210,7 +212,9 @@ class FeedWriter:
     async def _html(self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, address: Address) -> str:
         if not item.text:
             return ""
-        markup = with_remark(await renderer.text(item.text, item.media_type, item.title), unshown_in(item))
+        markup = with_remark(
+            await renderer.text(item.text, item.media_type, item.title), incomplete_item_warning(item)
+        )
         shown = {}
         for linked in item.linked:
             if (linked.media_type or "").startswith(_SHOWN_IN_TEXTS):
@@ -226,6 +230,6 @@ class FeedWriter:
 
         def find(href: str) -> str | None:
             # Other texts are entries of their own, or not for the readers of this feed.
-            return shown.get(links.find(href) or "")
+            return shown.get(links.find_url(href) or "")
 
-        return str(await asyncio.to_thread(lambda: cleaned(links.in_place(markup), find, find)))
+        return str(await asyncio.to_thread(lambda: cleaned(links.rewrite_html(markup), find, find)))

@@ -19,7 +19,7 @@ from pkn_protocol.values import dataclass
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_type
 from pknd.library.links.file_names import FileNameIndex
-from pknd.library.links.targets import widest
+from pknd.library.links.targets import outermost_folders
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, StoredRecord, listed, versions
@@ -127,7 +127,7 @@ class Layout:
 
     def add(self, one: Exported) -> None:
         self.items[one.item] = one
-        self._names.call(self._names.add(f"/{one.path}"), [one.title, *one.aliases])
+        self._names.set_aliases(self._names.add(f"/{one.path}"), [one.title, *one.aliases])
         self._numbers.append(one.item)
 
     def meant(self, href: str, path: str) -> Cid | None:
@@ -155,7 +155,7 @@ def lay_out(
     item gets a path of `last_copies`.
     """
     sources = {source.item: source for source in all_sources(db)}
-    roots = widest(import_roots(db))
+    roots = outermost_folders(import_roots(db))
     free, found, wanted = FreePaths(), [], {}
     filed: set[Cid] = set()
     for held in items:

@@ -26,11 +26,11 @@ from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.notes.export_notes import NotedFields
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES
 from pknd.formats.capture.syntax.html_markdown import quoted
-from pknd.library.contents.hidden_comments import insertions_of, own_text
+from pknd.library.contents.hidden_comments import insertions_of, restore_own_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.bookmarks import is_feed_entry
-from pknd.library.remarks.views import comments_of, ratings_of
+from pknd.library.remarks.views import describe_comments, summarise_ratings
 from pknd.library.versions.item_text import ItemText, merged_text
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -126,7 +126,7 @@ class MarkdownExport:
             )
             folder.write(one.path, one.item, data, time=one.time)
         elif joined := store.read_now(lambda db: merged_text(db, store.files, held)):
-            data = store.read_now(lambda db: joined.own_text(db, store.files, view.me)).encode()
+            data = store.read_now(lambda db: joined.with_hidden_comments(db, store.files, view.me)).encode()
             folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
         elif item.payload is not None and (
             hidden := store.read_now(lambda db: insertions_of(db, held.record))
@@ -155,7 +155,9 @@ class MarkdownExport:
             target for target in layout.targets(one, linked) if _may_name(db, held, shared, target.item)
         ]
         text, others = with_relative_links(
-            joined.own_text(db, files, view.me) if joined else own_text(db, files, held, shared, view.me),
+            joined.with_hidden_comments(db, files, view.me)
+            if joined
+            else restore_own_comments(db, files, held, shared, view.me),
             one.path,
             targets,
             meant=meant,
@@ -281,12 +283,12 @@ def _remark_parts(
     if said.comments:
         yield "## Comments"
         held = {one.record.id for one in versions(db, item)}
-        for one in comments_of(db, said.comments, view, versions=held, files=files):
+        for one in describe_comments(db, said.comments, view, versions=held, files=files):
             yield comment_text(one.author_name, date_text(one.time)[:10], one.quote, one.text)
     if said.ratings:
         yield "## Ratings"
         yield "\n".join(
-            f"- {_escaped(one.author_name)}: {one.value} of 5" for one in ratings_of(said, view).by
+            f"- {_escaped(one.author_name)}: {one.value} of 5" for one in summarise_ratings(said, view).by
         )
 
 

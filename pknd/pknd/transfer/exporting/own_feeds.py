@@ -31,7 +31,7 @@ from pknd.base.disk import (
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.files.reading import shown
-from pknd.library.links.targets import named_item
+from pknd.library.links.targets import item_id_in_link
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
     StoredServedFeed,
@@ -186,7 +186,7 @@ class OwnFeeds:
             DomainError: no feed has this secret, or the item is not for its readers.
         """
         choice = await self._choice(secret)
-        if named_item(f"pkn:{item}") is None:
+        if item_id_in_link(f"pkn:{item}") is None:
             # The answer would tell which titles exist.
             raise _unknown()
         found = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_SECONDS)

@@ -13,7 +13,7 @@ from urllib.parse import quote, unquote
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
-from pknd.library.links.targets import named_item
+from pknd.library.links.targets import item_id_in_link
 
 _NOTE = ".md"
 
@@ -47,7 +47,7 @@ def with_relative_links(
     by_item = {target.item: target for target in targets}
     parts, at, met = [], 0, set[Cid]()
     for link in found_links(text):
-        item = named_item(link.target) or meant.get(link.target)
+        item = item_id_in_link(link.target) or meant.get(link.target)
         found = None if item is None else by_item.get(item)
         if found is None:
             continue

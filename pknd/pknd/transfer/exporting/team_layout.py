@@ -26,8 +26,8 @@ from pknd.formats.capture.exports.team_index import (
 from pknd.formats.capture.notes.export_notes import NotedFields
 from pknd.formats.capture.sites.source_page import literal
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.reading.shelf import PINS, TEMPLATES
-from pknd.library.remarks.views import comments_of
+from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
+from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.folder_settings import setting_of
@@ -104,8 +104,8 @@ class TeamLayout:
             folder,
             one.rank,
             attached=is_attached,
-            pinned=bool(setting_of(self._db, self._team.id, f"{PINS}/{item}").title),
-            template=bool(setting_of(self._db, self._team.id, f"{TEMPLATES}/{item}").title),
+            pinned=bool(setting_of(self._db, self._team.id, f"{PINS_FOLDER}/{item}").title),
+            template=bool(setting_of(self._db, self._team.id, f"{TEMPLATES_FOLDER}/{item}").title),
             comments=tuple(self._comments(one.item)),
         )
 
@@ -120,7 +120,7 @@ class TeamLayout:
             return
         records = {cid_text(name_of(one.record)): one.record for one in held}
         ids = {one.record.id for one in versions(self._db, item)}
-        for shown in comments_of(self._db, held, self._view, versions=ids, files=self._blocks):
+        for shown in describe_comments(self._db, held, self._view, versions=ids, files=self._blocks):
             # The shown text has the user's hidden words, and the record's has not.
             record = records[shown.id]
             if isinstance(body := record.body, Comment) and body.text != THREAD_MARK_TEXTS.get(

@@ -27,7 +27,7 @@ from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.http_client.client import HttpClient, Limits
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
-from pknd.library.links.joined_files import downloads_of, is_transcript
+from pknd.library.links.companion_files import downloads_of, is_transcript
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_item
 from pknd.social.trust.own_circles import PRIVATE
@@ -123,7 +123,7 @@ class Enclosures:
         url = web_address(enclosure.url)
         suffix = "".join(filter(str.isalnum, PurePosixPath(url.path).suffix))[:_SUFFIX_CHARS]
         path = self._folder / digest_of(enclosure.url).hex() / f"enclosure.{suffix or 'bin'}"
-        self._file = file = await asyncio.to_thread(PartialFile, path, self._publisher.check_bytes)
+        self._file = file = await asyncio.to_thread(PartialFile, path, self._publisher.check_free_bytes)
         try:
             try:
                 media_type = await self._receive(enclosure.url, wanted, file)

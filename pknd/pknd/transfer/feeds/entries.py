@@ -20,8 +20,8 @@ from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import MAX_ENTRIES, Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
-from pknd.library.publishing.revisions import draft_next
-from pknd.library.versions.successors import replaced_with
+from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import get, versions
 from pknd.storage.store.records.states import state_of
@@ -118,13 +118,16 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             and (base := get(db, last.record))
         ):
             state = state_of(db, last.item)
-            draft = draft_next(state, base.record, one.parsed, replaced_with(db, {last.record, *state.heads}))
+            draft = draft_next_version(
+                state, base.record, one.parsed, find_replaced_ids(db, {last.record, *state.heads})
+            )
             draft = replace(draft, expires=None if last.expires is None else stored.expires)
         else:
             continue
         files = tuple((part.url, part.media_type, part.size) for part in one.entry.enclosures)
         draft = replace(
-            draft.with_fields(feed=title), entry=FeedEntryInfo(feed.first_url, guid, address, digest, files)
+            draft.with_fields(feed=title),
+            feed_entry=FeedEntryInfo(feed.first_url, guid, address, digest, files),
         )
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
     renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)

@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
-from pknd.library.sources.returned_items import has_content
+from pknd.library.sources.existing_items import has_content
 from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.feeds import StoredEntry, digest_of

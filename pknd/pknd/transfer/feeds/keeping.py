@@ -13,11 +13,11 @@ from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.excerpts import clipped
-from pknd.library.editing.copies import stored
+from pknd.library.editing.copies import load_content
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.publishing.revisions import draft_next
-from pknd.library.versions.successors import replaced_with
+from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
@@ -57,7 +57,9 @@ def _draft_again(
     record, body = held.record, body_of(held.record)
     if body.payload is not None and not is_complete(db, held.rowid):
         return None
-    parsed = replace(stored(store, held, people), excerpt=body.excerpt, lang=body.lang)
-    draft = draft_next(state, record, parsed, replaced_with(db, set(state.heads)), has_new_text=False)
+    parsed = replace(load_content(store, held, people), excerpt=body.excerpt, lang=body.lang)
+    draft = draft_next_version(
+        state, record, parsed, find_replaced_ids(db, set(state.heads)), has_new_text=False
+    )
     draft = draft.with_fields(feed=clipped(feed_title(db, record) or "", limits.NAME_BYTES) or None)
-    return replace(draft, entry=read_feed_entry(record), preconditions=(same_heads(state),))
+    return replace(draft, feed_entry=read_feed_entry(record), preconditions=(same_heads(state),))

@@ -39,8 +39,8 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.deleting.service import Deleting
-from pknd.library.links.joined_files import downloads_of, is_recording
+from pknd.library.deleting.service import DeletionService
+from pknd.library.links.companion_files import downloads_of, is_recording
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import mark_items_seen
 from pknd.storage.store.records.lookup import StoredRecord, get_row
@@ -76,7 +76,7 @@ class FeedService:
         env: Environment,
         refresher: Refresher,
         reader: FeedReader,
-        deleting: Deleting,
+        deleting: DeletionService,
         enclosures: Enclosures,
         news: NewsFeed,
     ) -> None:
@@ -173,7 +173,7 @@ class FeedService:
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
         for item in retracted:
             try:
-                await self._deleting.one(item, RetractOptions())
+                await self._deleting.delete_one(item, RetractOptions())
             except DomainError as error:
                 # An entry may have expired meanwhile.
                 if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):

@@ -34,8 +34,8 @@ from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, waiting_file
 from pknd.formats.capture.files.reading import shown
-from pknd.library.publishing.attachments import MARKUP
-from pknd.library.sources.erased_words import CHECK_FILE, ERASED
+from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
 from pknd.storage.store.sources.source_files import Source, source_at
@@ -62,7 +62,7 @@ _DENIED = Notice("pkn is not allowed to read the folder; its pages stay", code=N
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
 _MAX_NOTES = 200
-_HELD = Notice(f"its change was not published: {ERASED}; {CHECK_FILE}", code=ERASED.code)
+_HELD = Notice(f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code)
 _TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
 
 
@@ -339,7 +339,7 @@ class Follower:
             return
         empty = {path for path in paths if not rested[path].size}
         # Failed notes come along, since they decide who sees their pictures.
-        if not all(path.lower().endswith(MARKUP) for path in paths):
+        if not all(path.lower().endswith(MARKUP_SUFFIXES) for path in paths):
             paths += [path for path in self._failed if is_note(path) and path not in self._resting]
         stamps = {path: self._scan.stamps[path] for path in paths}
         left: set[str] = set()

@@ -18,9 +18,9 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.unreadable import cause_of
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import phrases
-from pknd.library.links.targets import names_of
-from pknd.library.sources.carry_over import stored_text
-from pknd.library.sources.files import file_now, source_of
+from pknd.library.links.targets import aliases_of
+from pknd.library.sources.carry_over import parse_stored_text
+from pknd.library.sources.files import find_source, snapshot_file
 from pknd.social.trust.audiences import AUDIENCES, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -142,7 +142,7 @@ def _renamed_files(
     for path in new:
         try:
             parsed = capture_file(path)
-            source = source_of(db, file_now(path, parsed, names_of(parsed)), set(found.values()))
+            source = find_source(db, snapshot_file(path, parsed, aliases_of(parsed)), set(found.values()))
         except (DomainError, OSError) as error:
             if cause := cause_of(error, path):
                 unread[path] = cause
@@ -195,7 +195,7 @@ def _is_wider(audience: str, usual: str) -> bool:
 
 def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
     held = get(db, source.record)
-    parsed = None if held is None else stored_text(db, files, held.record)
+    parsed = None if held is None else parse_stored_text(db, files, held.record)
     return "" if parsed is None else (parsed.text or "").strip()
 
 

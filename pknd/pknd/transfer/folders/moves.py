@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file
-from pknd.library.sources.files import file_now
+from pknd.library.sources.files import snapshot_file
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.moved_texts import find_moves
@@ -64,7 +64,7 @@ class Moves:
         if (known := self._contents.get(path)) is not None and known[0] == stamp:
             return known
         try:
-            return stamp, file_now(Path(path), capture_file(Path(path))).content or b""
+            return stamp, snapshot_file(Path(path), capture_file(Path(path))).content or b""
         except (DomainError, OSError):
             # The import reports it.
             return stamp, b""

@@ -30,7 +30,7 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
 from pknd.formats.capture.files.folder import mailbox_refusal
 from pknd.formats.capture.files.reading import shown
-from pknd.library.sources.places import canonical
+from pknd.library.sources.canonical_paths import canonical_path
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -193,7 +193,7 @@ class Folders:
 
     async def _wanted(self, request: FollowRequest) -> FollowedFolder:
         """Read a request, and complete it by what is known of the folder."""
-        path = await in_own_thread(lambda: canonical(Path(request.path)))
+        path = await in_own_thread(lambda: canonical_path(Path(request.path)))
         for other in self._followers:
             if other != path and (path.is_relative_to(other) or other.is_relative_to(path)):
                 raise DomainError(
@@ -226,7 +226,7 @@ class Folders:
     def _follower(self, path: str) -> Follower:
         # A folder that is away has the spelling that it had.
         known = next(
-            (folder for folder in (canonical(Path(path)), Path(path)) if folder in self._followers), None
+            (folder for folder in (canonical_path(Path(path)), Path(path)) if folder in self._followers), None
         )
         if known is None:
             raise DomainError(

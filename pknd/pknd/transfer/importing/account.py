@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from functools import cache
 
 from pkn_protocol.control.work import ImportAccount
-from pknd.library.links.titles import Origin, Titles, names_file
-from pknd.library.sources.planning import Plan
+from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link
+from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -23,11 +23,11 @@ _NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
 
 
 def account_of(
-    db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView
+    db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> ImportAccount:
     """Count what the readers get of the files that are items now, or would be after a dry run."""
     counts, pages = Counter[tuple[bool, bool]](), 0
-    titles = cache(lambda audience: Titles(db, Origin(people.me, audience), friends=True))
+    titles = cache(lambda audience: TitleResolver(db, LinkOrigin(people.me, audience), include_friends=True))
     for number, plan in plans.items():
         one = scan.files[number]
         if one.is_file:
@@ -38,7 +38,7 @@ def account_of(
             if target is None and _NO_FILE.match(href):
                 continue
             is_alive = target is not None
-            if target is None and href.startswith("[[") and not names_file(href):
+            if target is None and href.startswith("[[") and not is_file_link(href):
                 is_alive = titles(plan.audience).find(href) is not None
             if isinstance(target, int) and target in scan.files:
                 other = plans.get(target)

@@ -13,7 +13,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
 from pknd.base.worker import Worker, WorkerFailed
-from pknd.library.publishing.analysis import Analysed, Wording, analyse_items
+from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 
 CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
 """Text from which a first, second and third process saves more time than its start and its empty caches
@@ -44,7 +44,7 @@ class AnalysisPool:
             while len(self._workers) < min(wanted, self._most):
                 self._workers.append(_QueuedWorker(self._patience_s))
 
-    def analyse(self, items: Sequence[Wording]) -> Iterator[Analysed]:
+    def analyse(self, items: Sequence[AnalysisInput]) -> Iterator[TextAnalysis]:
         """Begin the analysis now. The iterator waits for the results, in order."""
         asked = [(part, self._ask(part)) for part in _parts(items)]
         return (one for part, reply in asked for one in _results(part, reply))
@@ -55,7 +55,7 @@ class AnalysisPool:
             while self._workers:
                 self._workers.pop().close()
 
-    def _ask(self, part: list[Wording]) -> Future[bytes | None] | None:
+    def _ask(self, part: list[AnalysisInput]) -> Future[bytes | None] | None:
         with self._lock:
             self._workers.rotate()
             return self._workers[0].ask(pickle.dumps(part)) if self._workers else None
@@ -92,8 +92,8 @@ class _QueuedWorker:
             return None
 
 
-def _parts(items: Sequence[Wording]) -> Iterator[list[Wording]]:
-    part: list[Wording] = []
+def _parts(items: Sequence[AnalysisInput]) -> Iterator[list[AnalysisInput]]:
+    part: list[AnalysisInput] = []
     chars = 0
     for item in items:
         part.append(item)
@@ -105,6 +105,6 @@ def _parts(items: Sequence[Wording]) -> Iterator[list[Wording]]:
         yield part
 
 
-def _results(part: Sequence[Wording], asked: Future[bytes | None] | None) -> list[Analysed]:
+def _results(part: Sequence[AnalysisInput], asked: Future[bytes | None] | None) -> list[TextAnalysis]:
     reply = None if asked is None else asked.result()
     return analyse_items(part) if reply is None else pickle.loads(reply)  # noqa: S301 - from our own process

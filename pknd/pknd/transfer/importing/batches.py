@@ -24,11 +24,11 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
-from pknd.library.publishing.analysis import Analysed
-from pknd.library.publishing.drafts import wording_of
+from pknd.library.publishing.analysis import TextAnalysis
+from pknd.library.publishing.drafts import analysis_input_of
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.sources.file_versions import with_source_hash
-from pknd.library.sources.planning import Plan, next_version
+from pknd.library.sources.planning import FilePlan, draft_file_version
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
@@ -61,7 +61,7 @@ class _Drafted:
 
     parsed: dict[int, ParsedContent]
     drafts: dict[int, tuple[UnsignedVersion, str | None]]
-    analysed: Iterator[Analysed]
+    analysed: Iterator[TextAnalysis]
 
 
 class BatchWriter:
@@ -73,7 +73,7 @@ class BatchWriter:
         publisher: Publisher,
         pool: AnalysisPool,
         scan: ImportScan,
-        plans: Mapping[int, Plan],
+        plans: Mapping[int, FilePlan],
         placing: Placing,
         *,
         traces: bool,
@@ -149,7 +149,7 @@ class BatchWriter:
         for number in batch:
             plan, path = self._plans[number], scan.path(number)
             try:
-                one = self._publisher.described(scan.parsed_content(number))
+                one = self._publisher.with_media_details(scan.parsed_content(number))
                 is_new_file = plan.source is None and plan.file.path == path
                 is_tagged = is_new_file and number not in self._placing.nameless
                 parsed[number] = scan.folders.filed(path, one) if is_tagged else one
@@ -157,7 +157,7 @@ class BatchWriter:
                 self.done.failed[number] = failure(path, error)
         drafts = store.read_now(
             lambda db: {
-                number: next_version(
+                number: draft_file_version(
                     db, store.files, self._plans[number], one, self._publisher.people, default_lang=lang
                 )
                 for number, one in parsed.items()
@@ -166,7 +166,7 @@ class BatchWriter:
         wordings = []
         for number, (draft, _) in list(drafts.items()):
             try:
-                wordings.append(wording_of(draft.content, lang))
+                wordings.append(analysis_input_of(draft.content, lang))
             except DomainError as error:
                 self.done.failed[number] = failure(scan.path(number), error)
                 del drafts[number]
@@ -185,7 +185,7 @@ class BatchWriter:
             if self.mark and draft.item is None and name_in(draft.audience):
                 draft = replace(draft, batch=self.mark)
             if targets or handle or self._traces:
-                draft = replace(draft, targets=targets, traces=self._traces).with_fields(handle=handle)
+                draft = replace(draft, targets=targets, keep_metadata=self._traces).with_fields(handle=handle)
             is_converted = scan.converted.conversions.is_page(scan.path(number))
             kind = draft.parsed.kind
             if (self._plans[number].as_page and kind is ItemKind.NOTE) or (
@@ -197,11 +197,14 @@ class BatchWriter:
             elif (
                 draft.item is None
                 and not is_converted
-                and (scan.files[number].readers.most or scan.sites.is_contents(scan.path(number)))
+                and (
+                    scan.files[number].readers.embedding_audiences
+                    or scan.sites.is_contents(scan.path(number))
+                )
             ):
                 draft = replace(draft, is_attached=True)
             try:
-                one = self._publisher.make(draft, analysed)
+                one = self._publisher.sign_analysed(draft, analysed)
             except DomainError as error:
                 done.failed[number] = failure(path, error)
                 continue
@@ -238,7 +241,7 @@ class BatchWriter:
                     db, self._run, [one.record.id for one in made.values() if one.draft.item is None]
                 )
 
-        await self._publisher.commit(list(made.values()), in_transaction=in_transaction, refused=refused)
+        await self._publisher.commit(list(made.values()), in_transaction=in_transaction, on_refused=refused)
         self.done.stored.update(made)
         if later := {number: one.record for number, one in made.items() if one.draft.item is not None}:
             forked = await self._env.store.read(

@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, trail, typed_path
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.library.editing.ranks import Key
+from pknd.library.editing.ranks import EntryKey
 from pknd.storage.store.records.places import FRONT_NAMES
 
 _MAX_LINE_CHARS = 2000
@@ -60,13 +60,13 @@ def read_chapters(text: str) -> Iterator[OutlineEntry]:
         is_first = False
 
 
-def orders(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[str, list[Key]]:
+def orders(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[str, list[EntryKey]]:
     """List the items and subfolders of each folder in the order of their first mention."""
-    found: dict[str, dict[Key, None]] = {}
+    found: dict[str, dict[EntryKey, None]] = {}
     for one in chapters:
         if one.item is not None and (spot := spots.get(one.item)):
             way = trail(spot.folder)
-            children: list[Key] = [*way[1:], *(() if spot.is_front else (one.item,))]
+            children: list[EntryKey] = [*way[1:], *(() if spot.is_front else (one.item,))]
             for parent, child in zip(way, children, strict=False):
                 found.setdefault(parent, {})[child] = None
     return {parent: list(children) for parent, children in found.items()}

@@ -19,11 +19,16 @@ from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.circle_items import continued_source, erased_names, find_ended, match_files
-from pknd.library.sources.erased_words import ENDED, RENAMED
-from pknd.library.sources.files import file_of
-from pknd.library.sources.places import are_other_entries
-from pknd.library.sources.planning import Plan
+from pknd.library.sources.canonical_paths import are_distinct_entries
+from pknd.library.sources.circle_items import (
+    erased_names,
+    find_ended_files,
+    link_to_existing_item,
+    match_files,
+)
+from pknd.library.sources.erased_words import ENDED_NOTICE, ENDED_TITLE_NOTICE
+from pknd.library.sources.files import find_source_path
+from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -51,7 +56,7 @@ class Continuing:
 def continue_items(
     db: sqlite3.Connection,
     scan: ImportScan,
-    plans: Mapping[int, Plan],
+    plans: Mapping[int, FilePlan],
     placing: Placing,
     people: PeopleView,
     *,
@@ -66,20 +71,22 @@ def continue_items(
         matches += matched.items()
         if not again:
             new = {number: place for number, place in files.items() if number not in matched}
-            found.held |= dict.fromkeys(_find_renamed(scan, new, erased_names(db, circle)), RENAMED)
-            found.held |= dict.fromkeys(find_ended(db, circle, new), ENDED)
+            found.held |= dict.fromkeys(
+                _find_renamed(scan, new, erased_names(db, circle)), ENDED_TITLE_NOTICE
+            )
+            found.held |= dict.fromkeys(find_ended_files(db, circle, new), ENDED_NOTICE)
     is_copy = _is_newer_copy(db, scan, plans, matches)
     sources = {}
     for number, item in matches:
         place = scan.files[number].file.path
-        if item in fed or any(are_other_entries(one, place) for one in paths_of(db, {item})[item]):
+        if item in fed or any(are_distinct_entries(one, place) for one in paths_of(db, {item})[item]):
             continue
         # The writer reads a bad file again, and reports it.
         with suppress(DomainError, OSError):
             file, state = scan.files[number].file, state_of(db, item)
-            source = continued_source(db, state, file, scan.parsed_content(number))
+            source = link_to_existing_item(db, state, file, scan.parsed_content(number))
             if source.digest != file.digest and (earlier := scan.as_released(scan.path(number))):
-                source = continued_source(db, state, file, earlier)
+                source = link_to_existing_item(db, state, file, earlier)
             sources[number] = source
     is_upload = _is_upload(scan)
     if is_upload:
@@ -90,7 +97,7 @@ def continue_items(
         said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
         is_present = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
-        is_asked = is_present or (not is_copy and file_of(db, item) is not None)
+        is_asked = is_present or (not is_copy and find_source_path(db, item) is not None)
         if is_upload:
             # It has no path by which it could be known, and an equal file changes nothing.
             is_asked = (is_present or not is_copy) and source.digest != one.file.digest
@@ -117,7 +124,10 @@ def _find_renamed(
 
 
 def _is_newer_copy(
-    db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, Plan], matches: Sequence[tuple[int, Cid]]
+    db: sqlite3.Connection,
+    scan: ImportScan,
+    plans: Mapping[int, FilePlan],
+    matches: Sequence[tuple[int, Cid]],
 ) -> bool:
     """Tell whether a wiki was imported from another folder: most pages have namesakes, and half are equal."""
     pages = {at for at, plan in plans.items() if plan.as_page and not scan.files[at].is_shown}
@@ -142,7 +152,7 @@ def _is_upload(scan: ImportScan) -> bool:
     return any(is_uploaded(path / "-") for path in scan.typed)
 
 
-def _is_newer_upload(scan: ImportScan, plans: Mapping[int, Plan], sources: Mapping[int, Source]) -> bool:
+def _is_newer_upload(scan: ImportScan, plans: Mapping[int, FilePlan], sources: Mapping[int, Source]) -> bool:
     """Tell the same of an upload, by the versions' contents."""
     texts = {at for at in plans if not scan.files[at].is_shown} or set(plans)
     equal = [one.digest == scan.files[at].file.digest for at, one in sources.items() if at in texts]
@@ -163,7 +173,7 @@ def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
 
 
 def _unknown_files(
-    scan: ImportScan, plans: Mapping[int, Plan], placing: Placing
+    scan: ImportScan, plans: Mapping[int, FilePlan], placing: Placing
 ) -> dict[str, dict[int, tuple[str, str]]]:
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     is_upload = _is_upload(scan)

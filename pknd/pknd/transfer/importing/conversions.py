@@ -38,11 +38,11 @@ from pknd.formats.media.pages.converter import (
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.formats.media.reader import MediaReader
+from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import is_converted
-from pknd.library.sources.places import EXPORTS
 from pknd.storage.environment import Environment
 
-_PLACES = EXPORTS / "converted"
+_PLACES = EXPORTS_ROOT / "converted"
 _MACHINERY = OmissionKind(
     "old revision or internal file of DokuWiki",
     "old revisions and internal files of DokuWiki",

@@ -42,8 +42,8 @@ from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.omissions import Omissions
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import may_convert
-from pknd.library.sources.places import EXPORTS
 from pknd.transfer.importing.conversions import Conversions
 from pknd.transfer.importing.vault_folders import nested_tag, with_tag
 
@@ -63,7 +63,7 @@ class Export:
 
     @property
     def place(self) -> Path:
-        return EXPORTS / self.format.place
+        return EXPORTS_ROOT / self.format.place
 
 
 @dataclass(slots=True)

@@ -27,7 +27,8 @@ def find_doubted(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list
         for one in scan.files.values()
         if one.source is None
         and not one.is_retracted
-        and PRIVATE not in (scan.asked or one.readers.stated or scan.default, one.readers.stated)
+        and PRIVATE
+        not in (scan.asked or one.readers.stated_in_file or scan.default, one.readers.stated_in_file)
     ]
     if not new or ((rollback := last_rollback(db)) is None and not shares_state(db)):
         return []
@@ -55,7 +56,7 @@ def _imported_before(
     db: sqlite3.Connection, scan: ImportScan, loss: Rollback | None, me: AuthorId
 ) -> list[Path]:
     """List the folders that a lost state or another machine may know. The time of a copy says nothing."""
-    returned = [] if scan.returned is None else scan.returned.found
+    returned = [] if scan.returned is None else scan.returned.matched_sources
     if loss is not None:
         versions = (get(db, source.record) for source in returned)
         if any(held is not None and held.record.time <= loss.time for held in versions):

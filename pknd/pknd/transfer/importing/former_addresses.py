@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pknd.formats.capture.sites.sources import names_in
-from pknd.library.sources.places import EXPORTS
+from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.settings import FORMER_ADDRESSES
 
 _MAX_WIKIS = 100
@@ -60,7 +60,7 @@ class FormerAddresses:
 
     def of_export(self, program: str) -> list[str]:
         """List the addresses of the wiki whose exports go to this audience. Each has another file name."""
-        place = EXPORTS / program / (self._audience or "")
+        place = EXPORTS_ROOT / program / (self._audience or "")
         return self.of(place, place)
 
     def keep(self, db: sqlite3.Connection) -> None:

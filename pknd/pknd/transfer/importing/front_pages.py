@@ -13,7 +13,7 @@ from pathlib import Path
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.paths import FRONT_PAGE_RANK, UNFIT, typed_path
 from pkn_protocol.records.places import Placement
-from pknd.library.editing.filing import Filing, obstacle
+from pknd.library.editing.filing import FolderChanges, reason_not_movable
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
@@ -25,11 +25,11 @@ from pknd.transfer.importing.placing import folders_of
 from pknd.transfer.importing.scan import ImportScan
 
 
-def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleView, now: int) -> Filing:
+def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleView, now: int) -> FolderChanges:
     """Plan the moves, after the files of an import are stored; blocking. A person's move stays."""
-    filing, taken = Filing(), set[tuple[str, str]]()
+    filing, taken = FolderChanges(), set[tuple[str, str]]()
     for name, state in _pages_beside_folders(db, scan):
-        if state.path is None or obstacle(state, people):
+        if state.path is None or reason_not_movable(state, people):
             continue
         tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
         whole = whole_tree(db, tree, people.me, now)

@@ -28,11 +28,11 @@ from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
 from pknd.formats.capture.files.folder import FoundFile, waiting_file
 from pknd.formats.capture.files.reading import shown
-from pknd.library.editing.filing import file_items
+from pknd.library.editing.filing import move_to_folders
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.sources.erased_words import ERASED
-from pknd.library.sources.places import ZIPPED_FOLDERS, canonical
-from pknd.library.sources.planning import Plan, as_page, plan_file
+from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS, canonical_path
+from pknd.library.sources.erased_words import ERASED_NOTICE
+from pknd.library.sources.planning import FilePlan, plan_as_page, plan_file
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -82,8 +82,8 @@ class _Planned:
     """Plan of an import: `new` files by number, `late` ones whose version may lack a link, and notices on
     others."""
 
-    new: dict[int, Plan] = field(default_factory=dict)
-    same: dict[int, Plan] = field(default_factory=dict)
+    new: dict[int, FilePlan] = field(default_factory=dict)
+    same: dict[int, FilePlan] = field(default_factory=dict)
     late: list[int] = field(default_factory=list)
     skipped: list[FileNote] = field(default_factory=list)
     left: dict[int, LeftItem] = field(default_factory=dict)
@@ -93,7 +93,7 @@ class _Planned:
     continued: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
 
-    def add(self, number: int, plan: Plan, *, again: bool) -> None:
+    def add(self, number: int, plan: FilePlan, *, again: bool) -> None:
         """Sort a file by its plan, which replaces any earlier one."""
         self.new.pop(number, None)
         if plan.moved_from is not None:
@@ -101,17 +101,17 @@ class _Planned:
         if plan.is_same:
             self.same[number] = plan
         elif plan.is_erased and not again:
-            self.skipped.append(FileNote(shown(plan.file.path), ERASED))
+            self.skipped.append(FileNote(shown(plan.file.path), ERASED_NOTICE))
         else:
             self.new[number] = plan
-            if (left := plan.left_item()) is not None:
+            if (left := plan.describe_old_item()) is not None:
                 self.left[number] = left
 
     @property
     def cautions(self) -> tuple[FileNote, ...]:
         plans = (*self.new.values(), *self.same.values())
         return (
-            *(FileNote(shown(one.file.path), ERASED) for one in self.new.values() if one.is_erased),
+            *(FileNote(shown(one.file.path), ERASED_NOTICE) for one in self.new.values() if one.is_erased),
             *(FileNote(shown(one.file.path), one.caution) for one in plans if one.caution),
         )
 
@@ -122,7 +122,7 @@ class Importer:
         self._publisher = publisher
         self._config = config
         self._turn = asyncio.Lock()
-        self._exports = ExportConverter(env, publisher.check_bytes)
+        self._exports = ExportConverter(env, publisher.check_free_bytes)
 
     @property
     def people(self) -> PeopleView:
@@ -274,7 +274,7 @@ class Importer:
             # First, since the doubt may come from the items that are noted next.
             if planned.doubted:
                 await self._env.store.write(partial(note_doubted, files=planned.doubted))
-            if scan.returned is not None and (found_again := scan.returned.found):
+            if scan.returned is not None and (found_again := scan.returned.matched_sources):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             async for progress in self._move(planned.placing):
                 yield progress
@@ -375,10 +375,17 @@ class Importer:
         scan.resolve()
         self._env.store.read_now(kept_files.hold_attachments)
 
-        def add(db: sqlite3.Connection, one: ScannedFile) -> Plan:
+        def add(db: sqlite3.Connection, one: ScannedFile) -> FilePlan:
             traces = request.keep_metadata and scan.path(one.number) == one.file.path
             plan = plan_file(
-                db, self._env.store.files, one.file, one.readers, one.source, one.noted, people, traces=traces
+                db,
+                self._env.store.files,
+                one.file,
+                one.readers,
+                one.source,
+                one.noted,
+                people,
+                keep_metadata=traces,
             )
             if one.returns and one.source and one.source.digest == one.file.digest:
                 plan = replace(plan, is_same=True, is_fixed=True)
@@ -389,12 +396,12 @@ class Importer:
                 )
                 plan = replace(plan, preconditions=preconditions, is_erased=is_erased, is_exported=True)
             # A follower does not open again what the user has closed.
-            elif request.pages and not (scan.keeps and plan.before is not None):
-                plan = as_page(db, plan)
+            elif request.pages and not (scan.keeps and plan.current_id is not None):
+                plan = plan_as_page(db, plan)
             if one.file.path in scan.moves:
                 plan = replace(plan, is_relocated=True)
             planned.add(one.number, plan, again=request.again)
-            if plan.before is None and one.number in planned.new:
+            if plan.current_id is None and one.number in planned.new:
                 # Links to the file mean the item that it becomes now.
                 scan.items.pop(one.number, None)
             return plan
@@ -428,7 +435,7 @@ class Importer:
                 for at, why in sorted(found.held.items())
             }
             planned.skipped += held.values()
-            kept = {at: said for at, said in found.matched.items() if add(db, scan.files[at]).before}
+            kept = {at: said for at, said in found.matched.items() if add(db, scan.files[at]).current_id}
             leave_in_place(planned.placing, kept | held)
             planned.continued = {
                 at: said for at, said in kept.items() if at in planned.new or at in planned.same
@@ -443,7 +450,7 @@ class Importer:
 
     async def _move(self, placing: Placing) -> AsyncGenerator[Progress, None]:
         """Move the items of unchanged files, while their earlier places are still noted."""
-        async for step in file_items(self._env.store, self._publisher, placing.moves):
+        async for step in move_to_folders(self._env.store, self._publisher, placing.moves):
             if isinstance(step, Progress):
                 yield step
             else:
@@ -455,7 +462,9 @@ class Importer:
         """Note the pictures and documents that the user named one by one, and that no note shows."""
         files = (scan.files[number] for number in stored)
         paths = [
-            one.file.path for one in files if one.is_shown and not one.readers.most and one.file.path in named
+            one.file.path
+            for one in files
+            if one.is_shown and not one.readers.embedding_audiences and one.file.path in named
         ]
 
         def work(db: sqlite3.Connection) -> None:
@@ -505,8 +514,8 @@ def _relocated(scan: ImportScan) -> list[tuple[Source, Path]]:
 
 def _respelled(request: ImportRequest) -> ImportRequest:
     """Write each path of a request in its one spelling."""
-    paths = dict.fromkeys(map(str, join_exports([canonical(Path(path)) for path in request.paths])))
-    also = tuple(str(canonical(Path(path))) for path in request.also)
+    paths = dict.fromkeys(map(str, join_exports([canonical_path(Path(path)) for path in request.paths])))
+    also = tuple(str(canonical_path(Path(path))) for path in request.also)
     return replace(request, paths=tuple(paths), also=also)
 
 
@@ -519,7 +528,7 @@ def _problems(found: Sequence[FoundFile]) -> list[FailedFile]:
     return [failure(one.path, one.problem) for one in found if one.problem is not None]
 
 
-def _notes(scan: ImportScan, new: dict[int, Plan]) -> list[FileNote]:
+def _notes(scan: ImportScan, new: dict[int, FilePlan]) -> list[FileNote]:
     return [
         FileNote(shown(plan.file.path), note)
         for number, plan in new.items()
@@ -530,21 +539,21 @@ def _notes(scan: ImportScan, new: dict[int, Plan]) -> list[FileNote]:
 def _hidden_parts(scan: ImportScan, number: int, publisher: Publisher) -> list[FileNote]:
     """Warn of what a document hides, before it is shared."""
     try:
-        warnings = publisher.described(scan.parsed_content(number)).warnings
+        warnings = publisher.with_media_details(scan.parsed_content(number)).warnings
     except DomainError as error:
         warnings = (error.line(),)
     path = shown(scan.converted.conversions.on_disk(scan.path(number)))
     return [FileNote(path, one) for one in warnings if one not in scan.files[number].notes]
 
 
-def _with_place(scan: ImportScan, new: dict[int, Plan]) -> int:
+def _with_place(scan: ImportScan, new: dict[int, FilePlan]) -> int:
     """Count the pictures and films for others that may say where they were taken."""
     return sum(scan.files[number].has_place and one.audience != PRIVATE for number, one in new.items())
 
 
-def _files(new: dict[int, Plan], people: PeopleView) -> tuple[PlannedFile, ...]:
+def _files(new: dict[int, FilePlan], people: PeopleView) -> tuple[PlannedFile, ...]:
     return tuple(
-        PlannedFile(shown(one.file.path), audience_label(people, one.audience), one.why)
+        PlannedFile(shown(one.file.path), audience_label(people, one.audience), one.reason)
         for one in new.values()
     )
 

@@ -147,7 +147,7 @@ class KeptFiles:
                 continue
             if file.is_retracted or file.is_doubted:
                 continue
-            audience = file.readers.audience(file.before)[0]
+            audience = file.readers.decide(file.before)[0]
             rows = [*match.rows, *(row for _, row in match.folders)]
             causes = [row for row in rows if self._restricts(row, file, audience)]
             if not causes or self._is_out(db, file, audience):
@@ -159,9 +159,9 @@ class KeptFiles:
                 self._hold(file, marks, causes)
 
     def _restricts(self, row: Kept, file: ScannedFile, audience: str) -> bool:
-        is_widened = file.readers.widen and file.before not in (None, audience)
+        is_widened = file.readers.may_widen and file.before not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
-        if row.reason in _OF_ITEMS and (file.readers.most or is_widened):
+        if row.reason in _OF_ITEMS and (file.readers.embedding_audiences or is_widened):
             return False
         return widens(row.audience, audience, self._scan.people)
 
@@ -182,7 +182,7 @@ class KeptFiles:
             return True
         if self._allowed and not self._allowed.isdisjoint((path, *path.parents)):
             return True
-        is_stated = file.readers.stated not in (None, PRIVATE)
+        is_stated = file.readers.stated_in_file not in (None, PRIVATE)
         return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
     def _is_script_free(self, file: ScannedFile, causes: Sequence[Kept]) -> bool:
@@ -208,7 +208,7 @@ class KeptFiles:
         """Remember a file that has fewer readers than its neighbours."""
         scan = self._scan
         path = file.file.path
-        audience = file.readers.audience(file.before)[0]
+        audience = file.readers.decide(file.before)[0]
         usual = scan.default if path in scan.typed else scan.asked or scan.default
         if file.is_retracted or file.is_doubted or not widens(audience, usual, scan.people):
             return

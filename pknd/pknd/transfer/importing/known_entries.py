@@ -19,7 +19,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.conversion import NoteFacts, key_of
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.library.sources.files import ADDED_TO
+from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get, get_row
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
@@ -47,7 +47,9 @@ class KnownBookmarks:
         if record is None or not isinstance(record.body, Item):
             return None
         adds = bool(parsed.text) or not set(parsed.tags) <= set(record.body.tags)
-        return Source(replace(file, digest=ADDED_TO) if adds else file, record.item_id, record.id)
+        return Source(
+            replace(file, digest=MERGED_BOOKMARK_DIGEST) if adds else file, record.item_id, record.id
+        )
 
     def _read(self, db: sqlite3.Connection) -> dict[str, Record]:
         rows = db.execute(

@@ -16,13 +16,13 @@ from pkn_protocol.control.work import ImportSummary, LeftItem, Progress
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
-from pknd.library.editing.copies import body_of, loses_readers, notice_draft
-from pknd.library.publishing.preconditions import replanning
+from pknd.library.editing.copies import draft_moved_notice, loses_readers, require_item_body
+from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.sources.places import canonical
-from pknd.library.sources.planning import Plan
+from pknd.library.sources.canonical_paths import canonical_path
+from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import is_own
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -40,7 +40,7 @@ _NOBODY = "nobody"
 
 
 def replaced_versions(
-    db: sqlite3.Connection, plans: Mapping[int, Plan], people: PeopleView
+    db: sqlite3.Connection, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> dict[int, StoredRecord]:
     """Find the earlier items that can end: nobody loses them, and they have no edit that their file lacks."""
     found = {}
@@ -51,14 +51,16 @@ def replaced_versions(
             continue
         state, came = state_of(db, plan.source.item), get(db, plan.source.record)
         # Only the owner's notice ends an item.
-        heads = held_versions(db, state.heads) if is_own(state, people.me) else []
-        if came is not None and [body_of(one).payload for one in heads] == [body_of(came).payload]:
+        heads = load_versions(db, state.heads) if is_own(state, people.me) else []
+        if came is not None and [require_item_body(one).payload for one in heads] == [
+            require_item_body(came).payload
+        ]:
             found[number] = heads[0]
     return found
 
 
 async def leave_notices(
-    store: Store, publisher: Publisher, replaced: list[tuple[Plan, StoredRecord]]
+    store: Store, publisher: Publisher, replaced: list[tuple[FilePlan, StoredRecord]]
 ) -> AsyncGenerator[Progress, None]:
     """End the earlier items of files whose new items are stored."""
 
@@ -66,13 +68,13 @@ async def leave_notices(
         await publisher.publish(await store.read(partial(_notices, replaced=replaced[at : at + BATCH])))
 
     for at in range(0, len(replaced), BATCH):
-        await replanning(partial(write, at))
+        await retry_on_conflict(partial(write, at))
         yield Progress(at, len(replaced), "earlier pages")
 
 
-def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, StoredRecord]]) -> list[UnsignedVersion]:
+def _notices(db: sqlite3.Connection, replaced: list[tuple[FilePlan, StoredRecord]]) -> list[UnsignedVersion]:
     return [
-        notice_draft(db, [old], new.item)
+        draft_moved_notice(db, [old], new.item)
         for plan, old in replaced
         if (new := source_at(db, plan.file.path))
         and state_of(db, old.record.item_id).heads == (old.record.id,)
@@ -98,7 +100,7 @@ def with_too_wide(
     """Add the items of earlier imports that too many people still have to a summary."""
     left = {one.id: one for one in summary.left}
     for root in roots:
-        for one in _left_before(db, canonical(Path(root)), people):
+        for one in _left_before(db, canonical_path(Path(root)), people):
             left.setdefault(one.id, left_for(one, people))
     secrets = (Path(file.path) for file in summary.ignored if file.secret)
     for shared in still_shared(db, secrets, people):

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from pkn_system import system
 from pknd.library.contents.fingerprints import phrases
-from pknd.library.sources.carry_over import stored_text
-from pknd.library.sources.files import is_telling
+from pknd.library.sources.carry_over import parse_stored_text
+from pknd.library.sources.files import is_distinctive
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get, time_of
 from pknd.storage.store.sources.source_files import Source, source_at, sources_with_content
@@ -57,7 +57,7 @@ def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path
 
 def _twins(db: sqlite3.Connection, content: bytes) -> list[Source]:
     twins = sources_with_content(db, content) if content else []
-    return twins if len(twins) <= (_MAX_TWINS if is_telling(content) else 1) else []
+    return twins if len(twins) <= (_MAX_TWINS if is_distinctive(content) else 1) else []
 
 
 def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
@@ -74,7 +74,7 @@ def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
 def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
     """Tell whether the file at a source's path still has most of its published text."""
     version = get(db, source.record)
-    published = None if version is None else stored_text(db, files, version.record)
+    published = None if version is None else parse_stored_text(db, files, version.record)
     if published is None or not published.text:
         return False
     text = head_of(source.path).decode("utf-8", "replace")

@@ -13,8 +13,8 @@ from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import has_traces
-from pknd.library.sources.files import SHARED_WITH_PLACE, digest_of_content, digest_of_state
-from pknd.library.sources.places import canonical
+from pknd.library.sources.canonical_paths import canonical_path
+from pknd.library.sources.files import LOCATION_LEAK_DIGEST, digest_of_content, digest_of_stat
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
@@ -59,7 +59,7 @@ def _respell(db: sqlite3.Connection) -> None:
         path = Path(os.fsdecode(raw))
         folder = spelled.get(path.parent)
         if folder is None:
-            folder = spelled[path.parent] = canonical(path.parent)
+            folder = spelled[path.parent] = canonical_path(path.parent)
         if folder != path.parent and source_at(db, folder / path.name) is None:
             move_source(db, path, folder / path.name)
 
@@ -85,14 +85,14 @@ def _described(
         (os.fsencode(source.path),),
     ).fetchone()
     if own is not None:
-        content, has_place = digest_of_state(*own), is_told and _file_has_traces(source.path)
+        content, has_place = digest_of_stat(*own), is_told and _file_has_traces(source.path)
     else:
         try:
             data = read_whole(db, files, item.payload)
         except (LookupError, ValueError, OriginalChanged):
             return replace(source.file, content=b"")
         content, has_place = digest_of_content(data), is_told and has_traces(reader_of(data), len(data))
-    return replace(source.file, content=content, digest=SHARED_WITH_PLACE if has_place else source.digest)
+    return replace(source.file, content=content, digest=LOCATION_LEAK_DIGEST if has_place else source.digest)
 
 
 def _file_has_traces(path: Path) -> bool:

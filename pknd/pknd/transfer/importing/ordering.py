@@ -27,11 +27,17 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import name_key
 from pknd.formats.capture.sites.navigation import MenuEntry
-from pknd.library.editing.filing import Filing, file_items, obstacle, place_items, set_folders
-from pknd.library.editing.ranks import Key, new_ranks
+from pknd.library.editing.filing import (
+    FolderChanges,
+    move_to_folders,
+    place_items,
+    reason_not_movable,
+    save_folder_settings,
+)
+from pknd.library.editing.ranks import EntryKey, compute_ranks
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.versions.item_text import held_versions, text_of
+from pknd.library.versions.item_text import load_versions, merge_version_texts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
@@ -61,7 +67,7 @@ _NAVIGATION = "the navigation"
 _MAX_UNFILED_PAGES = 15
 """So few pages are taken in at a glance, and folders would only hide them."""
 
-_Plan = tuple[Filing, bytes, tuple[Setting[bytes], ...]]
+_Plan = tuple[FolderChanges, bytes, tuple[Setting[bytes], ...]]
 """Settings to write, and the note of the applied contents with its keys."""
 
 
@@ -125,7 +131,7 @@ async def order_tree(
         pages = [one.page for one in entries if one.page]
         if makes_folders and len(pages) > _MAX_UNFILED_PAGES and len({page.parent for page in pages}) == 1:
             async with aclosing(
-                file_items(store, publisher, await store.read(partial(sections, entries=entries)), batch)
+                move_to_folders(store, publisher, await store.read(partial(sections, entries=entries)), batch)
             ) as moves:
                 async for move in moves:
                     if isinstance(move, Progress):
@@ -144,9 +150,9 @@ async def order_tree(
 
 
 async def apply_filing(
-    store: Store, publisher: Publisher, filing: Filing, batch: bytes | None
+    store: Store, publisher: Publisher, filing: FolderChanges, batch: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    for said in await set_folders(store, publisher, filing.folders):
+    for said in await save_folder_settings(store, publisher, filing.folders):
         yield FileNote(_NAVIGATION, said)
     places = {item: replace(one, batch=batch) for item, one in filing.items.items()}
     async with aclosing(place_items(store, publisher, places)) as steps:
@@ -164,12 +170,12 @@ class _Planner:
         """With `hides_labels`, the label of a page titles no folder in a tree that lacks the page."""
         self._hides_labels = hides_labels
         self._db, self._view, self._now = db, view, now
-        self._filing = Filing()
+        self._filing = FolderChanges()
         self._front = cache(self._front_of)
 
     def plan(
         self, audience: str | None, old: Sequence[OutlineEntry] | None, new: Sequence[OutlineEntry]
-    ) -> Filing:
+    ) -> FolderChanges:
         """Plan the settings from contents for `audience`. Without `old` ones, only fill in gaps."""
         # A page whose file has moved has lost its rank, and counts as new.
         links = {(_hash(one.href), one.item) for one in new}
@@ -211,7 +217,7 @@ class _Planner:
                 found.setdefault(tree, {})[state.item] = Spot(folder, self._front(tree, folder) == state.item)
         return found
 
-    def _rank(self, tree: str, parent: str, old: Sequence[Key] | None, new: Sequence[Key]) -> None:
+    def _rank(self, tree: str, parent: str, old: Sequence[EntryKey] | None, new: Sequence[EntryKey]) -> None:
         """Put each child whose position has changed after its predecessor in the contents."""
         if old == new:
             return
@@ -228,17 +234,17 @@ class _Planner:
         # A new book goes after the pages that were ordered before it, and its own pages may be among them.
         is_new = old is None or not any(ranks[key] for key in listed if key not in moved)
         predecessor = next((key for key in reversed(staying) if is_new and ranks[key]), None)
-        following: dict[Key | None, list[Key]] = {}
+        following: dict[EntryKey | None, list[EntryKey]] = {}
         for key in listed:
             if key in moved:
                 following.setdefault(predecessor, []).append(key)
             elif ranks[key] and not is_new:
                 predecessor = key
         order = following.get(None, []) + [one for key in staying for one in (key, *following.get(key, ()))]
-        self._filing.set_ranks(tree, parent, new_ranks(order, ranks, moved, self._may_rank) or {})
+        self._filing.set_ranks(tree, parent, compute_ranks(order, ranks, moved, self._may_rank) or {})
 
-    def _may_rank(self, key: Key) -> bool:
-        return isinstance(key, str) or obstacle(state_of(self._db, key), self._view) is None
+    def _may_rank(self, key: EntryKey) -> bool:
+        return isinstance(key, str) or reason_not_movable(state_of(self._db, key), self._view) is None
 
     def _front_of(self, tree: str, folder: str) -> Cid | None:
         return front.item if (front := self._reader(tree).front(folder)) else None
@@ -303,7 +309,7 @@ def _colleagues_version(
     db: sqlite3.Connection, held: StoredRecord, me: AuthorId, since: int
 ) -> StoredRecord | None:
     """Find the version that the file had before this import, if a colleague imported it."""
-    line = (held, *held_versions(db, held.record.replaces))
+    line = (held, *load_versions(db, held.record.replaces))
     earlier = (one for one in line if one.record.author != me or one.record.time < since)
     imported = (one for one in earlier if body_of(one.record).source)
     last = max(imported, key=lambda one: one.record.time, default=None)
@@ -314,7 +320,7 @@ def _chapters(
     db: sqlite3.Connection, files: BlockFiles, file: Path, held: StoredRecord
 ) -> list[OutlineEntry]:
     """Read the contents. Only the items of this machine's files count, whatever else they link to."""
-    if (found := text_of(db, files, [held])) is None:
+    if (found := merge_version_texts(db, files, [held])) is None:
         return []
     targets = {unquote(href): item for href, item in targets_in(db, held.record, found.text).items()}
 

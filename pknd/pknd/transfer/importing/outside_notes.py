@@ -24,9 +24,9 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.links import possible_links
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import hrefs_of, private_hrefs
-from pknd.library.publishing.attachments import MARKUP
-from pknd.library.sources.carry_over import stored_text
-from pknd.library.sources.files import digest_of
+from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.sources.carry_over import parse_stored_text
+from pknd.library.sources.files import digest_of_file
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
@@ -70,12 +70,12 @@ def _as_published(
     cause = None
     try:
         parsed = capture_file(note.path)
-        if digest_of(note.path, parsed) == note.digest:
+        if digest_of_file(note.path, parsed) == note.digest:
             return parsed
     except (DomainError, OSError) as error:
         cause = cause_of(error, note.path)
     held = get(db, note.record)
-    stored = None if held is None else stored_text(db, files, held.record)
+    stored = None if held is None else parse_stored_text(db, files, held.record)
     if stored is None and cause:
         errors.append(cause)
     return stored
@@ -87,12 +87,12 @@ def links_of_left_out(
     """Yield each link of ignored and failed notes, after the path of its note; blocking."""
     ignored = (islice(_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.ignored)
     for path in chain(failed, chain.from_iterable(ignored)):
-        if path.name.lower().endswith(MARKUP):
+        if path.name.lower().endswith(MARKUP_SUFFIXES):
             try:
                 yield from ((path, href) for href in possible_links(_text(path)))
             except OSError as error:
                 errors.append(error)
-        elif path.stem.lower().endswith(MARKUP) and clutter_file(path.name) == PLACEHOLDER:
+        elif path.stem.lower().endswith(MARKUP_SUFFIXES) and clutter_file(path.name) == PLACEHOLDER:
             errors.append(read_error(path, "it is only in the cloud"))
 
 

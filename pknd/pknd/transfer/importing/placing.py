@@ -25,8 +25,8 @@ from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.reading import shown
-from pknd.library.publishing.typed_folders import given_folder
-from pknd.library.sources.planning import Plan
+from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -39,7 +39,7 @@ from pknd.storage.store.settings import IMPORT_TOP, Setting
 from pknd.storage.store.sources.source_files import Source, places_below
 from pknd.transfer.importing.scan import ImportScan
 
-_Groups = Mapping[tuple[Path, str], Mapping[int, Plan]]
+_Groups = Mapping[tuple[Path, str], Mapping[int, FilePlan]]
 """Plans by their folder on the disk and their audience."""
 
 
@@ -105,7 +105,7 @@ class Placer:
         self, db: sqlite3.Connection, scan: ImportScan, request: ImportRequest, people: PeopleView, now: int
     ) -> None:
         self._db, self._scan, self._request, self._people, self._now = db, scan, request, people, now
-        self._into = given_folder(request.folder)
+        self._into = checked_optional_folder(request.folder)
         self._exports = {one.out.folder: one for one in scan.converted.exports}
         self._named = {path for path in map(Path, request.paths) if path.is_dir()}
         self._given = self._named | {one.file for one in self._exports.values()}
@@ -114,11 +114,11 @@ class Placer:
         self._top = cache(self._top_of)
         self._placing = Placing()
 
-    def plan(self, plans: Mapping[int, Plan]) -> Placing:
-        tops: dict[Path | None, dict[tuple[Path, str], dict[int, Plan]]] = {}
+    def plan(self, plans: Mapping[int, FilePlan]) -> Placing:
+        tops: dict[Path | None, dict[tuple[Path, str], dict[int, FilePlan]]] = {}
         for number, plan in plans.items():
             key = self._scan.teams.folder_of(self._scan.path(number)), plan.audience
-            root = self._top(*key) or (_outermost(key[0], self._named) if plan.before is None else None)
+            root = self._top(*key) or (_outermost(key[0], self._named) if plan.current_id is None else None)
             tops.setdefault(root, {}).setdefault(key, {})[number] = plan
         audience, names = self._scan.asked or self._scan.default, self._request.folder_names
         for path in self._named:
@@ -153,7 +153,9 @@ class Placer:
             elif self._into:
                 self._place(group, into, (), audience, root=root)
             elif into != TOP:
-                self._place({at: one for at, one in group.items() if one.before is None}, into, (), audience)
+                self._place(
+                    {at: one for at, one in group.items() if one.current_id is None}, into, (), audience
+                )
 
     def _is_untold(self, root: Path, folder: Path, audience: str) -> bool:
         """Tell whether a follower would share a new name from a private folder. Nobody reads its plan."""
@@ -231,14 +233,14 @@ class Placer:
             for (folder, audience), group in groups.items()
             if not any(widens(audience, other, self._people) for other in audiences)
             for plan in group.values()
-            if plan.source is not None and plan.before is not None
+            if plan.source is not None and plan.current_id is not None
         )
         files = sum(map(len, groups.values()))
         return next((into for into, count in found.items() if into and 2 * count >= files and count > 1), TOP)
 
     def _place(
         self,
-        group: Mapping[int, Plan],
+        group: Mapping[int, FilePlan],
         path: str,
         below: Sequence[str],
         audience: str,
@@ -252,7 +254,7 @@ class Placer:
             listed = self._scan.teams.listed.get(self._scan.path(number))
             if listed is not None and listed.folder is None:
                 continue
-            if plan.source is None or plan.before is None:
+            if plan.source is None or plan.current_id is None:
                 placing.paths[number] = path
                 file = self._scan.path(number)
                 if (owner := taken().get(file.name.casefold())) is not None:

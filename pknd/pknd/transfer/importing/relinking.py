@@ -19,10 +19,10 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.tables import (
     Targets,
 )
-from pknd.library.links.titles import Origin, Titles, names_file
+from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link
 from pknd.library.links.warnings import link_warnings
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.sources.planning import Plan, lacks_links, plan_file, with_links
+from pknd.library.sources.planning import FilePlan, draft_with_links, lacks_links, plan_file
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
@@ -58,7 +58,9 @@ def targets_of(scan: ImportScan, number: int, handle: Callable[[int], bytes] = l
     return {href: named(target) for href, target in scan.files[number].targets}
 
 
-def may_lack_links(db: sqlite3.Connection, scan: ImportScan, number: int, plan: Plan, me: AuthorId) -> bool:
+def may_lack_links(
+    db: sqlite3.Connection, scan: ImportScan, number: int, plan: FilePlan, me: AuthorId
+) -> bool:
     """Tell whether an unchanged file lacks a link now, or may once the other files are items."""
     links = scan.files[number].links
     is_waiting = any(isinstance(link, int) and link not in scan.items for link in links)
@@ -66,14 +68,14 @@ def may_lack_links(db: sqlite3.Connection, scan: ImportScan, number: int, plan: 
 
 
 def dead_links(
-    db: sqlite3.Connection, people: PeopleView, scan: ImportScan, plans: Mapping[int, Plan]
+    db: sqlite3.Connection, people: PeopleView, scan: ImportScan, plans: Mapping[int, FilePlan]
 ) -> Iterator[FileNote]:
     """Tell of the links in notes that mean no item, or one from elsewhere that has fewer readers."""
     for number, plan in plans.items():
         one = scan.files[number]
         dead = [href for href, target in one.targets if target is None and not _NO_FILE.match(href)]
-        if wiki := [href for href in dead if href.startswith("[[") and not names_file(href)]:
-            titles = Titles(db, Origin(people.me, plan.audience), friends=True)
+        if wiki := [href for href in dead if href.startswith("[[") and not is_file_link(href)]:
+            titles = TitleResolver(db, LinkOrigin(people.me, plan.audience), include_friends=True)
             found = {href: meant.item for href in wiki if (meant := titles.find(href))}
             dead = [href for href in dead if href not in found]
             for warning in link_warnings(db, people, titles.origin, found.values(), ()):
@@ -140,7 +142,7 @@ async def _write(
 def _drafts(
     env: Environment, people: PeopleView, scan: ImportScan, part: Sequence[int]
 ) -> list[tuple[int, UnsignedVersion]]:
-    def due(db: sqlite3.Connection) -> list[tuple[int, Plan]]:
+    def due(db: sqlite3.Connection) -> list[tuple[int, FilePlan]]:
         found = ((one, _plan(db, env.store.files, scan.files[one], people)) for one in part)
         return [
             (one, plan)
@@ -156,13 +158,13 @@ def _drafts(
             (one, draft)
             for one, plan, file in parsed
             if file is not None
-            and (draft := with_links(db, plan, file, targets_of(scan, one), people.me)) is not None
+            and (draft := draft_with_links(db, plan, file, targets_of(scan, one), people.me)) is not None
         ]
 
     return env.store.read_now(work)
 
 
-def _plan(db: sqlite3.Connection, files: BlockFiles, one: ScannedFile, people: PeopleView) -> Plan | None:
+def _plan(db: sqlite3.Connection, files: BlockFiles, one: ScannedFile, people: PeopleView) -> FilePlan | None:
     source = source_at(db, one.file.path)
     return None if source is None else plan_file(db, files, one.file, one.readers, source, None, people)
 

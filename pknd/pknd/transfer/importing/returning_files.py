@@ -14,11 +14,11 @@ from pkn_protocol.text.merge import merge_cleanly
 from pkn_protocol.values import value_class
 from pknd.formats.capture.notes.export_notes import NotedFile
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.links.targets import named_item
-from pknd.library.publishing.preconditions import Precondition, goes_on
-from pknd.library.sources.carry_over import stored_text
-from pknd.library.sources.circle_items import continued_source
-from pknd.library.sources.erased_words import ENDED, ERASED
+from pknd.library.links.targets import item_id_in_link
+from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased
+from pknd.library.sources.carry_over import parse_stored_text
+from pknd.library.sources.circle_items import link_to_existing_item
+from pknd.library.sources.erased_words import ENDED_NOTICE, ERASED_NOTICE
 from pknd.library.sources.files import digest_of_content
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
@@ -63,13 +63,15 @@ class ReturningFile:
         people: PeopleView,
     ) -> Return | None:
         """Find the version that the file is an edit of. None: it is, or becomes, an item of its own."""
-        item = named_item(f"pkn:{self.item}")
+        item = item_id_in_link(f"pkn:{self.item}")
         state = state_of(db, item) if item else None
         if state is None or state.circle != self.team or state.ended or not state.heads:
             is_own_item = self.again or (noted is not None and noted.item != item)
-            return None if is_own_item else Return(obstacle=ENDED if state and state.ended else _ABSENT)
+            return (
+                None if is_own_item else Return(obstacle=ENDED_NOTICE if state and state.ended else _ABSENT)
+            )
         noted = noted if noted and noted.item == item else None
-        alike = continued_source(db, state, file, parsed)
+        alike = link_to_existing_item(db, state, file, parsed)
         if is_untouched(self.path, self.origin, parsed) or (not self.origin and alike.digest):
             return Return(Source(file, state.item, state.heads[0]))
         if noted and noted.digest == file.digest:
@@ -78,7 +80,7 @@ class ReturningFile:
             return Return(alike, _LOCKED)
         held = {cid_text(one.record.id): one.record for one in versions(db, state.item) if one.shown}
         if (base := held.get((self.origin and self.origin.version) or "")) is None:
-            obstacle = _NO_BASE if not self.origin else ERASED if state.max_level else _ABSENT
+            obstacle = _NO_BASE if not self.origin else ERASED_NOTICE if state.max_level else _ABSENT
             return Return(alike, "" if self.again else obstacle)
         history = VersionHistory(held.values())
         if noted and base.id in (past := history.upto([noted.record])):
@@ -86,15 +88,15 @@ class ReturningFile:
             since = [held.get(cid_text(cid)) for cid in set(past) - set(history.upto([base.id]))]
             if since and all(one and one.author == people.me and body_of(one).source for one in since):
                 last = held[cid_text(noted.record)]
-                texts = (stored_text(db, files, base), stored_text(db, files, last), parsed)
+                texts = (parse_stored_text(db, files, base), parse_stored_text(db, files, last), parsed)
                 base = last if _builds_on(*((one and one.text) or "" for one in texts)) else base
-        text = stored_text(db, files, base)
+        text = parse_stored_text(db, files, base)
         before = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
         has_newer_version = parsed.text is None and base.id not in state.heads and not self.again
         return Return(
             Source(before, state.item, base.id),
             _NEWER_TEAM_VERSION * has_newer_version,
-            (goes_on(state, base.id),),
+            (not_ended_or_erased(state, base.id),),
         )
 
 

@@ -28,19 +28,26 @@ from pknd.formats.capture.files.unreadable import cause_of, unreadable
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.syntax.conflicts import has_conflict_marks
-from pknd.library.contents.fingerprints import Fingerprints
-from pknd.library.contents.payloads import keeps_place
+from pknd.library.contents.fingerprints import FingerprintIndex
+from pknd.library.contents.payloads import retains_location
 from pknd.library.contents.saved_files import SavedFiles
 from pknd.library.links.file_names import FileNameIndex
-from pknd.library.links.targets import hrefs_of, named_item, names_of, private_hrefs, vault_of, widest
-from pknd.library.publishing.attachments import MARKUP
-from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.links.targets import (
+    aliases_of,
+    hrefs_of,
+    item_id_in_link,
+    outermost_folders,
+    private_hrefs,
+    vault_of,
+)
+from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.files import digest_of, file_now, moved_source, source_of
-from pknd.library.sources.places import EXPORTS
+from pknd.library.sources.canonical_paths import EXPORTS_ROOT
+from pknd.library.sources.existing_items import ExistingItemMatcher
+from pknd.library.sources.files import digest_of_file, find_moved_source, find_source, snapshot_file
 from pknd.library.sources.planning import AudienceRules
-from pknd.library.sources.returned_items import ReturnedItems
 from pknd.social.trust.audiences import audience_of, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -138,7 +145,7 @@ class ImportScan:
     files: dict[int, ScannedFile] = field(default_factory=dict)
     items: dict[int, Cid] = field(default_factory=dict)
     failed: list[FailedFile] = field(default_factory=list)
-    returned: ReturnedItems | None = None
+    returned: ExistingItemMatcher | None = None
     people: PeopleView | None = None
     """The people and circles that files may name as their audience."""
     typed: frozenset[Path] = frozenset()
@@ -148,7 +155,7 @@ class ImportScan:
     keeps: bool = False
     widen: bool | None = None
     saved: SavedFiles | None = None
-    retracted: Fingerprints[bool] | None = None
+    retracted: FingerprintIndex[bool] | None = None
     """Texts of retracted files; None if the user wants those files again."""
     withdrawn: Container[tuple[str | None, str]] = ()
     """Names and titles of the items that an upload must not give back to their earlier readers."""
@@ -217,7 +224,7 @@ class ImportScan:
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell the user's own files from uploads and entries of exports."""
         path = file.file.path
-        is_entry = str(path) != self.names.paths[file.number] or path.is_relative_to(EXPORTS)
+        is_entry = str(path) != self.names.paths[file.number] or path.is_relative_to(EXPORTS_ROOT)
         return not (is_entry or file.returns or is_uploaded(path) or path in self.teams.listed)
 
     def _read(
@@ -237,7 +244,7 @@ class ImportScan:
                 parsed = self._capture(path)
                 audience_of(None, parsed.audience, self.default)
                 place = self.converted.place(path)
-                file = file_now(place, parsed, names_of(parsed))
+                file = snapshot_file(place, parsed, aliases_of(parsed))
                 hrefs = hrefs_of(parsed)
                 waiting += self.sites.brought_by(path, hrefs) if hrefs else ()
             except (DomainError, OSError) as error:
@@ -246,7 +253,7 @@ class ImportScan:
                 )
                 self._note_unread(path, cause_of(error, path))
                 continue
-            self.names.call(number, file.names)
+            self.names.set_aliases(number, file.names)
             # An upload is no moved file: its twin may be an item for other readers.
             # Nor is a file of a team's export, whose twin stays with the old team.
             is_teams = path in self.teams.listed
@@ -269,20 +276,20 @@ class ImportScan:
                 source = self._source_of(db, file)
             if source is not None and source.digest != file.digest:
                 earlier = self.as_released(path)
-                if earlier is not None and digest_of(place, earlier) == source.digest:
+                if earlier is not None and digest_of_file(place, earlier) == source.digest:
                     # Only pkn has changed. A version would undo the trash, or conflict with an edit.
                     source = replace(source, file=replace(source.file, digest=file.digest))
             if source is not None and source.path != place and path in self.converted.conversions.attached:
                 # An equal file belongs to another page, which may have other readers.
                 source = None
             if source is None and self.returned is not None and has_past:
-                source = self.returned.take(db, file, parsed)
+                source = self.returned.match_file(db, file, parsed)
             elif source is not None and self.returned is not None:
-                source = self.returned.caught_up(db, source, file, parsed)
+                source = self.returned.advance_source(db, source, file, parsed)
             if source is None and self.bookmarks is not None and not is_teams:
                 source = self.bookmarks.take(db, file, parsed)
                 if source is not None and source.digest == file.digest and self.returned is not None:
-                    self.returned.found.append(source)
+                    self.returned.matched_sources.append(source)
             one = ScannedFile(
                 number,
                 file,
@@ -290,20 +297,20 @@ class ImportScan:
                 self._readers_of(db, parsed, source, path),
                 source,
                 noted,
-                notes=notes_on(parsed),
+                notes=content_warnings(parsed),
                 is_file=parsed.kind == "file",
                 is_blank=parsed.text is not None and not parsed.text.strip(),
                 returns=returns,
             )
             if source is None and self.retracted is not None:
                 one.is_retracted = _was_retracted(db, file, parsed) or any(
-                    self.retracted.matching(parsed.text)
+                    self.retracted.find_matches(parsed.text)
                 )
             if returns and not source:
                 one.is_retracted = True
             elif not (has_past or returns) and (parsed.name, parsed.title) in self.withdrawn:
                 one.is_retracted = one.is_withdrawn = True
-            one.has_place = keeps_place(parsed)
+            one.has_place = retains_location(parsed)
             is_note = _is_note(parsed) and not self.converted.conversions.is_document(path)
             one.is_shown = (parsed.audience is None or is_kept_private(parsed)) and not is_note
             if parsed.audience is None and path not in self.typed and self.converted.needs_link(path):
@@ -315,7 +322,10 @@ class ImportScan:
                 self.converted.omissions.add(kind, name or path.name)
             before = None if source is None else audience_of_source(db, source)
             if source is None and parsed.audience is None and place in self.doubted:
-                one.readers, before = replace(one.readers, stated=PRIVATE, reason=MAY_BE_RENAMED), PRIVATE
+                one.readers, before = (
+                    replace(one.readers, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED),
+                    PRIVATE,
+                )
             if hidden := private_hrefs(parsed, before):
                 self._hidden_hrefs[number] = hidden
             if source is not None:
@@ -325,7 +335,7 @@ class ImportScan:
                 one.is_shown = one.is_shown and not returns and not is_standalone(db, source.item)
                 if is_kept_private(parsed) and source.digest == file.digest and one.before:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
-                    one.readers = replace(one.readers, stated=one.before)
+                    one.readers = replace(one.readers, stated_in_file=one.before)
                     one.is_shared_archive = one.before != PRIVATE and not is_standalone(db, source.item)
             if source is None or source.digest != file.digest:
                 self.kept.put(number, parsed)
@@ -346,11 +356,11 @@ class ImportScan:
             self.asked,
             parsed.audience,
             parsed.audience_reason,
-            keeps=self.keeps or stays,
-            saved=None
+            keeps_existing=self.keeps or stays,
+            saved_from=None
             if self.saved is None or path in self.teams.listed
-            else self.saved.limit(db, parsed, source),
-            widen=bool(self.widen),
+            else self.saved.audience_limit(db, parsed, source),
+            may_widen=bool(self.widen),
             people=self.people,
         )
         return self._readers.setdefault(readers, readers)
@@ -359,8 +369,8 @@ class ImportScan:
         if file.path in self.moves:
             return source_at(db, self.moves[file.path])
         if file.path in self._vacated:
-            return moved_source(db, file, self._taken)
-        return self._renamed(db, file.path) or source_of(db, file, self._taken)
+            return find_moved_source(db, file, self._taken)
+        return self._renamed(db, file.path) or find_source(db, file, self._taken)
 
     def _renamed(self, db: sqlite3.Connection, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""
@@ -388,7 +398,7 @@ class ImportScan:
         ]
         for source in before:
             number = self.names.add(str(source.path))
-            self.names.call(number, source.file.names)
+            self.names.set_aliases(number, source.file.names)
             self.items[number] = source.item
         if has_shown:
             for number, audience in shown_before(
@@ -434,9 +444,9 @@ class ImportScan:
             self._note_shown(file.number, PRIVATE)
         self._narrow()
         for file in attachments:
-            unlimited = replace(file.readers, most=None)
-            audience, path = unlimited.audience(file.before)[0], self.path(file.number)
-            if audience == file.readers.audience(file.before)[0]:
+            unlimited = replace(file.readers, embedding_audiences=None)
+            audience, path = unlimited.decide(file.before)[0], self.path(file.number)
+            if audience == file.readers.decide(file.before)[0]:
                 # The assumed note makes it no attachment.
                 file.readers = file.readers if file.number in self.linked else unlimited
             elif audience == file.before and file.source and file.source.digest == file.file.digest:
@@ -464,7 +474,7 @@ class ImportScan:
             self.converted.omissions.add(SCAFFOLDING, held.name)
         for number, hrefs in self._hrefs.items():
             path = self.names.paths[number]
-            targets = [named_item(href) or self.names.find(href, path) for href in hrefs]
+            targets = [item_id_in_link(href) or self.names.find(href, path) for href in hrefs]
             found = dict.fromkeys(target for target in targets if target is not None and target != number)
             self.files[number].links = tuple(found)
             self.files[number].targets = tuple(zip(hrefs, targets, strict=True))
@@ -477,7 +487,7 @@ class ImportScan:
                     self._note_shown(named, PRIVATE)
         self._narrow_or_wait()
         for one in self.files.values():
-            if one.before is not None and one.readers.audience(one.before)[0] != one.before:
+            if one.before is not None and one.readers.decide(one.before)[0] != one.before:
                 # Links to the file mean the item that it becomes now.
                 del self.items[one.number]
 
@@ -497,19 +507,23 @@ class ImportScan:
             del showing[number]
         for one in self.files.values():
             if one.needs_link and one.is_shown and one.number not in showing:
-                one.readers = replace(one.readers, most=frozenset())
+                one.readers = replace(one.readers, embedding_audiences=frozenset())
                 self.converted.omissions.add(_UNLINKED, self.path(one.number).name)
         for number in showing:
             one = self.files[number]
-            one.readers = replace(one.readers, most=frozenset(self._shown_elsewhere.get(number, ())))
+            one.readers = replace(
+                one.readers, embedding_audiences=frozenset(self._shown_elsewhere.get(number, ()))
+            )
         changed = True
         while changed:
             changed = False
             for number, by in showing.items():
                 one = self.files[number]
-                most = frozenset((*(one.readers.most or ()), *(self._reach(note, one) for note in by)))
-                if most != one.readers.most:
-                    one.readers, changed = replace(one.readers, most=most), True
+                most = frozenset(
+                    (*(one.readers.embedding_audiences or ()), *(self._reach(note, one) for note in by))
+                )
+                if most != one.readers.embedding_audiences:
+                    one.readers, changed = replace(one.readers, embedding_audiences=most), True
 
     def _documents_of_no_note(self, showing: Iterable[int]) -> list[int]:
         """Select the converted documents that only link to each other, as the pages of a site do."""
@@ -539,7 +553,7 @@ class ImportScan:
         if one.is_doubted or one.is_kept_back:
             # The note may merely have changed, so its attachments keep their readers.
             return attachment.before or PRIVATE
-        return PRIVATE if one.is_retracted else one.readers.audience(one.before)[0]
+        return PRIVATE if one.is_retracted else one.readers.decide(one.before)[0]
 
     def parsed_content(self, number: int) -> ParsedContent:
         """Get the content of a file, from memory or from disk; blocking.
@@ -554,11 +568,11 @@ class ImportScan:
             raise self._lost[number]
         try:
             parsed = self._capture(path)
-            digest = digest_of(path, parsed)
+            digest = digest_of_file(path, parsed)
         except (DomainError, OSError) as error:
             self._lost[number] = unreadable(path, error) if isinstance(error, OSError) else error
             raise self._lost[number] from None
-        has_other_readers = parsed.audience != one.readers.stated and not is_kept_private(parsed)
+        has_other_readers = parsed.audience != one.readers.stated_in_file and not is_kept_private(parsed)
         if has_other_readers or digest != one.file.digest:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
@@ -579,7 +593,7 @@ class ImportScan:
             parsed = self.teams.capture(path)
         else:
             parsed = self.sites.translated(path, self.converted.capture(path))
-        return parsed if self.people is None else with_circle(parsed, self.people, self.asked)
+        return parsed if self.people is None else with_stated_audience(parsed, self.people, self.asked)
 
 
 def begin_scan(
@@ -606,7 +620,7 @@ def begin_scan(
         request.audience,
         default,
         FileNameIndex(map(str, dict.fromkeys(roots))),
-        widest(roots),
+        outermost_folders(roots),
         sites=Sites(
             paths,
             converted,
@@ -616,7 +630,7 @@ def begin_scan(
             everything=request.everything,
         ),
         teams=teams,
-        returned=ReturnedItems(db, people.me),
+        returned=ExistingItemMatcher(db, people.me),
         people=people,
         typed=frozenset(paths),
         widen=request.widen,
@@ -626,7 +640,7 @@ def begin_scan(
         saved=SavedFiles(db),
         retracted=None
         if request.again or not was_any_retracted(db)
-        else Fingerprints((one, True) for one in retracted_texts(db)),
+        else FingerprintIndex((one, True) for one in retracted_texts(db)),
         bookmarks=KnownBookmarks(people.me) if converted.exports else None,
         converted=converted,
     )
@@ -648,7 +662,7 @@ def _is_plain(path: Path) -> bool:
 def _is_note(parsed: ParsedContent) -> bool:
     """Tell whether a file is a text of its own, whoever links to it."""
     name = (parsed.name or "").lower()
-    return parsed.media_type == "text/markdown" or name.endswith(MARKUP)
+    return parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES)
 
 
 def failure(path: Path, error: DomainError | None) -> FailedFile:
@@ -665,7 +679,7 @@ def _was_retracted(db: sqlite3.Connection, file: SourceFile, parsed: ParsedConte
         return False
     # Earlier releases took a JPEG named .png for plain bytes, and the type is a part of the digest.
     try:
-        digest = digest_of(file.path, replace(parsed, media_type=PLAIN_BYTES))
+        digest = digest_of_file(file.path, replace(parsed, media_type=PLAIN_BYTES))
     except OSError:
         return False  # The import reports a file that has gone.
     return was_retracted(db, replace(file, digest=digest))

@@ -24,7 +24,7 @@ from pknd.formats.capture.sites.site import MARKDOWN, Site
 from pknd.formats.capture.sites.sources import EXCLUDING_FILES, joined_path, names_in, text_at
 from pknd.formats.capture.sites.translation import translated
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.sources.places import ZIPPED_FOLDERS
+from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.transfer.importing.book_outline import read_chapters
 from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.former_addresses import FormerAddresses

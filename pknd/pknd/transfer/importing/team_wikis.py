@@ -24,13 +24,13 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.editing.filing import Filing
+from pknd.library.editing.filing import FolderChanges
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.preconditions import goes_on
+from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.reading.shelf import PINS, TEMPLATES
-from pknd.library.remarks.quotes import in_record
-from pknd.library.remarks.service import checked_text
+from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
+from pknd.library.remarks.quotes import to_record_quote
+from pknd.library.remarks.service import validate_text
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.remarks import name_of, remarks_on
@@ -74,11 +74,11 @@ def _stored(db: sqlite3.Connection, converted: ConvertedExports, export: Export,
     return [(file, state) for file, state in new if state.heads and not state.is_trashed]
 
 
-def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> Filing:
-    filing = Filing()
+def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> FolderChanges:
+    filing = FolderChanges()
     for file, state in pages:
         tree = state.circle or OWN_TREE
-        for among, is_marked in ((PINS, file.pinned), (TEMPLATES, file.template)):
+        for among, is_marked in ((PINS_FOLDER, file.pinned), (TEMPLATES_FOLDER, file.template)):
             mark = f"{among}/{cid_text(state.item)}"
             if is_marked and state.circle and setting_of(db, tree, mark).titled < 0:
                 filing.set_folder(tree, mark, title="pinned")
@@ -105,7 +105,9 @@ async def _write_comments(
     # A colleague may have imported the same export.
     written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
     texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
-    draft = partial(UnsignedRecord, "comment", state.audience, state.item, preconditions=[goes_on(state)])
+    draft = partial(
+        UnsignedRecord, "comment", state.audience, state.item, preconditions=[not_ended_or_erased(state)]
+    )
     problems, resolved = [], []
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))
@@ -134,8 +136,8 @@ async def _write_comments(
 
 def _body(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comment:
     """Draft a comment. The user signs it, so its first line names its writer, if there is room."""
-    quote = in_record(comment.quote) if comment.quote else None
+    quote = to_record_quote(comment.quote) if comment.quote else None
     words = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
     text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{words}"
     fitting = text if len(text.encode()) <= TEXT_BYTES else quote_prefix(quote) + words
-    return Comment(about, checked_text(fitting, "comment"), quote=quote)
+    return Comment(about, validate_text(fitting, "comment"), quote=quote)

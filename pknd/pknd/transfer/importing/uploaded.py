@@ -15,9 +15,9 @@ from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.media.pages.converter import page_name
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import UPLOAD_ID_BYTES, UPLOAD_PREFIX
-from pknd.library.sources.circle_items import find_ended, match_files
+from pknd.library.sources.canonical_paths import canonical_path
+from pknd.library.sources.circle_items import find_ended_files, match_files
 from pknd.library.sources.converted_files import may_convert
-from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import find_audience
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
@@ -33,10 +33,10 @@ class UploadFolders:
     def new_folder(self) -> Path:
         """Make a folder whose files are copied when they are published; blocking. A start deletes it."""
         name = UPLOAD_PREFIX + self._env.random_bytes(UPLOAD_ID_BYTES).hex()
-        return canonical(self._env.store.files.new_folder(name))
+        return canonical_path(self._env.store.files.new_folder(name))
 
     def check_room(self, size: int) -> None:
-        self._publisher.check_bytes(size)
+        self._publisher.check_free_bytes(size)
 
     async def remove(self, folder: Path, imported: Sequence[Path] = ()) -> None:
         """Delete a folder, and all that its import has noted of its paths."""
@@ -63,7 +63,7 @@ class UploadFolders:
 
         def matches(db: sqlite3.Connection, into: str) -> int:
             files = {at: (typed_path(f"{into}/{path}") or TOP, name) for at, (path, name) in enumerate(texts)}
-            return len(find_ended(db, readers, files).union(match_files(db, readers, files)))
+            return len(find_ended_files(db, readers, files).union(match_files(db, readers, files)))
 
         here, there = await self._env.store.read(lambda db: (matches(db, target), matches(db, below)))
         if not there and await asyncio.to_thread(recognise, folder) is not None:

@@ -8,7 +8,7 @@ from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FailedFile, FileNote
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import shown
-from pknd.library.sources.planning import Plan
+from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -29,7 +29,7 @@ def withheld_files(scan: ImportScan, people: PeopleView, *, refuses: bool) -> li
             text = f"it is still for {readers_in_words(people, one.before)}, but {one.readers.reason}"
             advice = "delete it in pkn, or publish the file by itself to keep it shared"
             notes.append(FileNote(shown(one.file.path), f"{text}; {advice}"))
-        (now, _), (wanted, _) = one.readers.audience(one.before), one.readers.wanted(one.before)
+        (now, _), (wanted, _) = one.readers.decide(one.before), one.readers.desired_audience(one.before)
         if now == wanted:
             continue
         path = shown(one.file.path)
@@ -43,7 +43,7 @@ def withheld_files(scan: ImportScan, people: PeopleView, *, refuses: bool) -> li
     return notes
 
 
-def uncovered_pictures(scan: ImportScan, new: dict[int, Plan]) -> list[FileNote]:
+def uncovered_pictures(scan: ImportScan, new: dict[int, FilePlan]) -> list[FileNote]:
     """Warn of pages that would show others what a shape has covered.
 
     A follower can ask nobody. So a page with new pictures is taken out of `new`, and waits.
@@ -64,7 +64,7 @@ def uncovered_pictures(scan: ImportScan, new: dict[int, Plan]) -> list[FileNote]
     return notes
 
 
-def kept_narrow(scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView) -> Iterator[FileNote]:
+def kept_narrow(scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView) -> Iterator[FileNote]:
     """Tell of items that have fewer readers than a new file gets, though their text does not say so."""
     usual = scan.asked or scan.default
     for number, plan in plans.items():
@@ -72,14 +72,14 @@ def kept_narrow(scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView)
         is_finished = scan.keeps and plan.audience == PRIVATE and not scan.files[number].is_shown
         if plan.is_same and not is_finished:
             continue
-        if NoticeCode.READERS_OF_SOURCES.matches(plan.why) or plan.why == MAY_BE_RENAMED:
+        if NoticeCode.READERS_OF_SOURCES.matches(plan.reason) or plan.reason == MAY_BE_RENAMED:
             yield FileNote(
-                shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.why}"
+                shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.reason}"
             )
         elif (
-            scan.files[number].readers.keeps
-            and NoticeCode.READERS_AS_BEFORE.matches(plan.why)
-            and scan.files[number].readers.stated is None
+            scan.files[number].readers.keeps_existing
+            and NoticeCode.READERS_AS_BEFORE.matches(plan.reason)
+            and scan.files[number].readers.stated_in_file is None
             and widens(plan.audience, usual, people)
         ):
             path, label = shown(plan.file.path), audience_label(people, plan.audience)
@@ -94,6 +94,6 @@ def kept_narrow(scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView)
 def _sharing(one: ScannedFile, audience: str, people: PeopleView) -> NextStep:
     """Name the step that gives a file more readers. An import of a note alone leaves its pictures behind."""
     label = audience_label(people, audience)
-    if one.links and one.source is not None and one.readers.audience(one.before)[0] == one.before:
+    if one.links and one.source is not None and one.readers.decide(one.before)[0] == one.before:
         return NextStep(Step.SHARE_ITEM, {"item": cid_text(one.source.item), "audience": label})
     return NextStep(Step.IMPORT_FOR, {"file": shown(one.file.path), "audience": label})

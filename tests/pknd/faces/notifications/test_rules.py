@@ -68,7 +68,7 @@ async def test_no_word_of_a_section_shows(tmp_path):
         request = PublishRequest(text="# Layoffs\n\n@Ben decides", kind=Kind.PAGE, audience="board")
         item = (await library.items.publish(request)).item
         assert await taken(shown) == [("Anna mentioned you in a restricted page", "")]
-        await library.sign_offs.ask(item, AskRequest(note="Layoffs"))
+        await library.sign_offs.ask_to_read(item, AskRequest(note="Layoffs"))
         assert await taken(shown) == [("Anna asks you to read a restricted page", "")]
         for text in ("@Ben layoffs", "@Ben more layoffs"):
             await library.remarks.comment(item, CommentRequest(text))
@@ -120,7 +120,7 @@ async def test_dates_remind_once_across_sleep_and_restarts(tmp_path):
         await ben.stop()
         items = [await page(anna, f"# {title}") for title in ("Safety", "Signed")]
         for item in items:
-            await anna.daemon.library.sign_offs.ask(item, AskRequest(due=due.date().isoformat()))
+            await anna.daemon.library.sign_offs.ask_to_read(item, AskRequest(due=due.date().isoformat()))
         await page(anna, "# Plan\n\n@Ben")
         await ben.start()
         async with listening_tab(ben) as shown:

@@ -69,7 +69,7 @@ def words(view: str) -> str:
 async def places(person: Inside, audience: str = "aero") -> dict[str, str]:
     """Map "folder/title" to the item, and check that no two have the same."""
     items = person.daemon.library.items
-    summaries = (await items.listed(ListFilter(audience=audience, limit=100))).items
+    summaries = (await items.list_items(ListFilter(audience=audience, limit=100))).items
     listed = [await items.show(one.item, fetch=False, timeout_s=0, related=False) for one in summaries]
     found = {
         f"{(one.folder or '').rstrip('/')}/{one.name if one.kind == 'file' else one.title}": one.item
@@ -210,7 +210,7 @@ async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
     await anna.daemon.social.circles.new("board", CircleRequest())
     for title, to in (("Pay", "board"), ("Keys", "private")):
         moving = ReadersRequest(to, confirmed=True)
-        await anna.daemon.library.readers.change((await places(anna))[f"/rules/{title}"], moving)
+        await anna.daemon.library.audience_changer.change((await places(anna))[f"/rules/{title}"], moving)
     found = await places(anna)
     account = await confirm(browser, (await drop(browser, "circle=aero", rules))[0])
     assert account.count("moved to other readers") == 2 and await places(anna) == found

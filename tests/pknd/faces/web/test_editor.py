@@ -22,7 +22,7 @@ from tests.support.settling import settle
 
 
 async def titles(person: Inside) -> dict[str, str]:
-    return {one.title: one.item for one in (await person.daemon.library.items.listed(ListFilter())).items}
+    return {one.title: one.item for one in (await person.daemon.library.items.list_items(ListFilter())).items}
 
 
 @pytest.mark.slow

@@ -99,7 +99,7 @@ async def test_a_folder_is_made_trashed_and_restored_in_each_kind_of_tree(tmp_pa
 @pytest.mark.slow
 async def test_a_new_folder_is_no_page(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
-        await ann.daemon.library.collections.folders.make("aero", "/", "hr")
+        await ann.daemon.library.collections.folders.create("aero", "/", "hr")
         await settle()
         assert "made the folder" in (await browser.get("/"))[1]
         assert await changes(browser) == ["hr New Ann made the folder"]
@@ -197,7 +197,7 @@ async def test_own_notes_are_in_the_trash_of_both_machines_until_they_are_delete
         address = await erasing(browser)
         await browser.send(address, sure="yes", shown=await value(browser, address, "shown"))
         await settle()
-        assert not await laptop.daemon.library.collections.folders.trashed(None)
+        assert not await laptop.daemon.library.collections.folders.list_trashed(None)
 
 
 @pytest.mark.slow
@@ -241,8 +241,8 @@ async def test_no_edit_hides_in_an_import_or_a_restored_folder(tmp_path: Path) -
         async def news(since: int) -> list[str]:
             await settle()
             collections = ben.daemon.library.collections
-            told = await collections.changes(TreeRequest("aero"), since=since, skip=0, limit=9)
-            return [one.act for one in told.found]
+            told = await collections.recent_changes(TreeRequest("aero"), since=since, skip=0, limit=9)
+            return [one.action for one in told.entries]
 
         for text, acts in (("Be kind.", ["imported"]), ("Be quick.", ["edited"] * 4)):
             visit = ben.env.now()

@@ -69,7 +69,7 @@ async def test_a_stored_page_follows_names_upgrades_erasures_and_rights(tmp_path
                 await admin.send(f"/erase?circle={CIRCLE}", words=words, sure="yes")
             await settle()
             # A rendering that was in progress meanwhile.
-            await items.renderings.keep(b"", Rendering(words, "", {}), shown, [note], shown.linked)
+            await items.renderings.put(b"", Rendering(words, "", {}), shown, [note], shown.linked)
             assert await ben.env.store.erase_traces()
             assert not await stored(ben) and not files_with(ben.env.home, body)
             assert words not in await morning(is_rendered=True)

@@ -358,9 +358,9 @@ async def test_the_picture_of_a_private_text_does_not_go_to_the_readers_of_the_f
         form = aiohttp.FormData({"token": token, "text": "---\naudience: private\n---\nMy knee.", "to": to})
         form.add_field("files", photo("PNG"), filename="knee.png")
         async with browser.session.post(f"{browser.address}/write", data=form) as answer:
-            assert {one.audience for one in (await anna.daemon.library.items.listed(ListFilter())).items} <= {
-                "private"
-            }
+            assert {
+                one.audience for one in (await anna.daemon.library.items.list_items(ListFilter())).items
+            } <= {"private"}
             assert answer.status == status
 
 

@@ -133,7 +133,7 @@ async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_p
         (photo := tmp_path / "passport.png").write_bytes(b"not for phones")
         own = (await anna.daemon.library.items.publish(PublishRequest(path=str(note)))).item
         await settle()
-        assert len((await anna.daemon.library.items.listed(ListFilter())).items) == 3
+        assert len((await anna.daemon.library.items.list_items(ListFilter())).items) == 3
         assert (await phone.send(f"/items/{own}/edit", text="lift ![](passport.png)"))[0] == 200
         assert (await phone.send(f"/items/{own}/comments", text="Indeed"))[0] == 200
 
@@ -157,7 +157,7 @@ async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_p
 
         text = f"![]({photo}) ![[{photo}]] ![]({photo.as_uri()})"
         await phone.send("/write", to="private", text=text, path=str(photo), files_in=str(tmp_path))
-        assert len((await anna.daemon.library.items.listed(ListFilter())).items) == 4
+        assert len((await anna.daemon.library.items.list_items(ListFilter())).items) == 4
 
 
 async def test_a_code_outlasts_previews_and_works_once_for_minutes(anna):

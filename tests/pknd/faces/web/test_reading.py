@@ -147,7 +147,7 @@ async def test_a_kept_text_follows_its_targets_the_readers_rights_and_an_erasure
 
         view = await read()
         assert "qqsesame" in view and "does not exist yet" in view and 'class="task"' in view
-        with patch("pknd.faces.web.pages.formatted.assembled", side_effect=AssertionError):
+        with patch("pknd.faces.web.pages.formatted.assemble_html", side_effect=AssertionError):
             assert "qqsesame" in await read()
 
         keys = await page(ann, "# Keys\n\nIn the box.\n")

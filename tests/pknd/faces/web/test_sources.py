@@ -29,7 +29,7 @@ async def test_a_page_is_kept_listed_and_read(anna: Inside, browser: Browser) ->
     assert "Tides &amp; moons" in page and "It stays private" in page and "&lt;b&gt;so" in page
     assert "Tides" in (await browser.get("/bookmarks?tag=sea&popular=1&from=x"))[1]
     assert "Tides" not in (await browser.get("/bookmarks?tag=land"))[1]
-    [kept] = (await anna.daemon.library.items.listed(ListFilter())).items
+    [kept] = (await anna.daemon.library.items.list_items(ListFilter())).items
     assert "syzygy" in (await browser.get(f"/items/{kept.item}"))[1]
 
 
@@ -38,7 +38,7 @@ async def test_a_podcast_is_followed_played_and_left(anna: Inside, browser: Brow
         episode = entry(1, more=f'<enclosure url="{site.url("/1.mp3")}" type="audio/mpeg"/>')
         site.answers = {"/": told(rss(episode)), "/1.mp3": told(b"ID3\x03" + bytes(999), kind="audio/mpeg")}
         assert "with 1 entry" in (await browser.send("/feeds", do="add", address=site.url("/")))[1]
-        [one] = (await anna.daemon.library.items.listed(ListFilter())).items
+        [one] = (await anna.daemon.library.items.list_items(ListFilter())).items
         _, page = await browser.get(f"/items/{one.item}")
         assert "Download the recording" in page and ">Share<" in page
         assert "<audio" in (await browser.send(f"/items/{one.item}/download"))[1]
@@ -56,7 +56,7 @@ async def test_a_folder_is_followed_after_its_plan(anna: Inside, browser: Browse
     assert (await browser.send("/folders", do="plan", path="notes"))[0] == 422
     _, page = await browser.send("/folders", do="plan", path=notes, to="public")
     assert re.findall("<summary>(.*?)<", page) == ["Only me: 1 file", "Everyone: 1 file", "Left out: 1 file"]
-    assert not (await anna.daemon.library.items.listed(ListFilter())).items
+    assert not (await anna.daemon.library.items.list_items(ListFilter())).items
     assert "2 files came in" in (await browser.send("/folders", do="follow", path=notes, to="public"))[1]
     assert (await browser.send("/folders", do="plan", path=notes))[0] == 422
     assert notes not in (await browser.send("/folders", do="unfollow", folder=notes))[1]

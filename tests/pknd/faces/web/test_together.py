@@ -22,7 +22,9 @@ pytestmark = pytest.mark.slow
 
 
 async def ids(daemon: Daemon, title: str) -> list[str]:
-    return [one.item for one in (await daemon.library.items.listed(ListFilter())).items if one.title == title]
+    return [
+        one.item for one in (await daemon.library.items.list_items(ListFilter())).items if one.title == title
+    ]
 
 
 async def arrived(daemon: Daemon, title: str) -> str:

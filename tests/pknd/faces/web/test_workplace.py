@@ -78,7 +78,7 @@ async def test_a_page_offers_tags_in_its_menu_until_it_has_one(tmp_path: Path) -
 
 @pytest.mark.slow
 async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr("pknd.library.reading.shelf._VISIT_MS", 1000)
+    monkeypatch.setattr("pknd.library.reading.shelf._VISIT_GAP_MS", 1000)
     files = {f"hr/{n}.md": f"# Rule {n}" for n in range(5)}
     async with (
         wiki(tmp_path, "Ann", "Ben") as (ann, ben),
@@ -225,6 +225,6 @@ async def test_a_pin_ends_when_its_page_goes_to_other_readers(anna, browser) -> 
     item = await page(anna, "# Budget\n")
     await browser.send(f"/items/{item}/pin", wanted="yes")
     for audience in ("board", "aero"):
-        await anna.daemon.library.readers.change(item, ReadersRequest(audience, confirmed=True))
+        await anna.daemon.library.audience_changer.change(item, ReadersRequest(audience, confirmed=True))
         await settle()
         assert 'id="pinned"' not in (await browser.get(HOME))[1]

@@ -24,7 +24,7 @@ from pknd.finding.search.expert_search import ExpertSearch
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
-from pknd.library.reading.summaries import Holders
+from pknd.library.reading.summaries import SourceDevices
 from pknd.social.people.founding_records import founding_records
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.config.file import ConfigFile
@@ -54,8 +54,8 @@ class Reader:
 
         config = ConfigFile(self.env.home / "config.toml", {})
 
-        def holders() -> Holders:
-            return Holders("", {})
+        def holders() -> SourceDevices:
+            return SourceDevices("", {})
 
         meaning = MeaningSearch(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
         expert_search = ExpertSearch(

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from pkn_protocol.records.hidden import inserted
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, without_comments
-from pknd.library.contents.hidden_comments import split
+from pknd.library.contents.hidden_comments import split_hidden_comments
 
 
 @pytest.mark.parametrize(
@@ -108,4 +108,4 @@ _PIECES = [
 
 @given(st.lists(st.sampled_from(_PIECES), max_size=40).map(b"".join), st.sampled_from([MARKDOWN, HTML]))
 def test_the_author_gets_every_byte_back(data: bytes, media_type: str) -> None:
-    assert inserted(*split(data, media_type)) == data
+    assert inserted(*split_hidden_comments(data, media_type)) == data

@@ -14,7 +14,7 @@ from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.library.sources.publish import capture_given
+from pknd.library.sources.publish import capture_input
 
 BODY = "# Diary\n\nOnly for me.\n"
 READ = {
@@ -342,6 +342,6 @@ def test_a_rule_is_no_title_of_a_plain_text(tmp_path: Path) -> None:
     ],
 )
 def test_what_is_typed_in_is_called_by_its_front_matter_or_by_what_follows(text: str, title: str) -> None:
-    given = capture_given(PublishRequest(text=text)).parsed
+    given = capture_input(PublishRequest(text=text)).parsed
     assert given.title == title
     assert given.audience == ("private" if "private" in text else None)

@@ -8,7 +8,7 @@ import pytest
 
 from pknd.formats.capture.files import reading
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.contents.hidden_comments import for_others
+from pknd.library.contents.hidden_comments import strip_hidden_comments
 
 FILLER = "Die Tür zum Garten war schön und grün.\n\n" * 3_000
 
@@ -44,5 +44,5 @@ def test_comments_stay_hidden_wherever_they_end(tmp_path: Path, marks: tuple[str
     text = text.format(*marks, FILLER.replace("\n", " "))
     note = captured(tmp_path / "pay.md", text)
     assert (note.links, note.hidden_links) == (("cat.png",), ("slip.png",))
-    assert "salary" not in repr(for_others(note)[0])
+    assert "salary" not in repr(strip_hidden_comments(note)[0])
     assert captured(tmp_path / "pay.md", text, "utf-16").audience == "private"

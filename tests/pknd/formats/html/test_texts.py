@@ -78,7 +78,7 @@ def test_embedded_items_are_players_or_links() -> None:
         {"[[call.mp3]]": "call", "map.pdf": "map"},
     )
     text = '![[call.mp3]] ![](pkn:clip) ![](map.pdf) <video autoplay src="https://example.org/a.mp4"></video>'
-    page = cleaned(links.in_place(markdown_html(text)), links.find)
+    page = cleaned(links.rewrite_html(markdown_html(text)), links.find_url)
     assert '<audio src="/items/call/content"' in page and '<video src="/items/clip/content"' in page
     assert '<a href="/items/map"' in page and ">map.pdf</a>" in page
     assert not re.search("<img|autoplay|example", page)

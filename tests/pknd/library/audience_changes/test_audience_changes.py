@@ -56,8 +56,8 @@ async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> 
     draft = await write(ann, "# Plan\n\nqqfirst", "private")
     await ann.library.items.edit(draft.id, EditRequest(text="# Plan\n\nSecond %%qqhidden%%"))
     await ann.library.remarks.comment(draft.id, CommentRequest("qqdoubt"))
-    await refused(ann.library.readers.change(draft.id, ReadersRequest("trusted")), "widens")
-    plan = await ann.library.readers.change(draft.id, ReadersRequest("trusted", dry_run=True))
+    await refused(ann.library.audience_changer.change(draft.id, ReadersRequest("trusted")), "widens")
+    plan = await ann.library.audience_changer.change(draft.id, ReadersRequest("trusted", dry_run=True))
     assert "1 old version and 1 comment will stay behind, for you alone as before" in plan.plan
     shared = await change_audience(ann, draft.id, "trusted")
     await reaches(ben, shared)
@@ -75,7 +75,7 @@ async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> 
     assert [one.title for one in (await seen(ben, public.id)).backlinks] == ["Index"]
 
     await ann.library.remarks.comment(public.id, CommentRequest("Too early"))
-    await refused(ann.library.readers.change(draft.id, ReadersRequest("private")), "unconfirmed")
+    await refused(ann.library.audience_changer.change(draft.id, ReadersRequest("private")), "unconfirmed")
     back = await change_audience(ann, draft.id, "private")
     await lists(ben, "Index:private")
     assert {(await seen(ann, one.id)).item for one in (draft, shared, public)} == {back.item}
@@ -264,8 +264,8 @@ async def test_an_old_reference_deletes_nothing_of_the_new_item(anna: Inside) ->
     assert (await ann.library.items.old_versions.drop(old.id)).versions == 1
     assert (await seen(ann, old.id)).versions == 2
     # The first request of an earlier `pkn retract`, which goes on only after "conflict".
-    await refused(ann.library.items.comment(old.id), "moved")
-    await refused(ann.library.items.comment(new.id), "conflict")
+    await refused(ann.library.items.show_comment(old.id), "moved")
+    await refused(ann.library.items.show_comment(new.id), "conflict")
 
 
 @pytest.mark.slow

@@ -24,8 +24,8 @@ from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
-from pknd.library.editing.copies import body_of
-from pknd.library.editing.filing import place_items, set_folders
+from pknd.library.editing.copies import require_item_body
+from pknd.library.editing.filing import place_items, save_folder_settings
 from pknd.social.trust.audiences import find_audience
 from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.lookup import versions
@@ -58,7 +58,7 @@ async def two_circles(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon, Daemo
 async def picture(daemon: Daemon, folder: Path) -> str:
     (folder / "oven.svg").write_text(PICTURE, "utf-8")
     request = PublishRequest(path=str(folder / "oven.svg"), audience="team")
-    upload = await daemon.library.items.attaching.upload(request)
+    upload = await daemon.library.items.attaching.prepare_upload(request)
     await upload.publish()
     return upload.item
 
@@ -75,7 +75,7 @@ async def test_an_interrupted_move_of_a_leavers_page_loses_nothing(tmp_path: Pat
         index = await write(ann, f"# Index\n\n[It](pkn:{old}) [[Rye]]", "private")
         await settle()
         await ann.social.circles.remove("team", CircleRequest(("Ben",), yes=True))
-        readers, asked = ann.library.readers, ReadersRequest("board", confirmed=True, others=True)
+        readers, asked = ann.library.audience_changer, ReadersRequest("board", confirmed=True, others=True)
         await refused(readers.change(old, replace(asked, others=False)), "unconfirmed")
         await refused(readers.change(old, replace(asked, audience="public")), "not-yours")
         plan = "\n".join((await readers.change(old, replace(asked, dry_run=True))).plan)
@@ -117,7 +117,7 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
         await ben.library.items.edit(hiring.item, EditRequest(tags=("people",)))
         await ben.library.items.edit(pay.item, EditRequest(text=f"# Pay\n\n[It](pkn:{hiring.item}) {shown}"))
         store, publisher, view = ann.storage.env.store, ann.library.publisher, ann.social.people.view
-        await set_folders(
+        await save_folder_settings(
             store, publisher, {(find_audience(view, "team"), "/hr/money"): Placement(title="Money")}
         )
         await settle()
@@ -129,7 +129,7 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
         ]
 
         asked = ReadersRequest("board", confirmed=True, circle="team")
-        await refused(ann.library.readers.change("hr/", asked), "unconfirmed")
+        await refused(ann.library.audience_changer.change("hr/", asked), "unconfirmed")
         async with browser_of(ann) as browser:
             assert "Share with" not in (await browser.get("/folder?circle=team&path=/hr"))[1]
             assert "/folder/readers?circle=team" in (await browser.get("/move?circle=team&path=/hr"))[1]
@@ -155,7 +155,7 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
         assert (await seen(ben, hiring.item)).title == "Erased"
 
         for _ in range(2):
-            await ann.library.readers.change("hrs/", replace(asked, keep=True))
+            await ann.library.audience_changer.change("hrs/", replace(asked, keep=True))
         await lists(cem, "oven.svg:board", "Hiring:board", "Pay:board", "Lunch:board")
         await reads(ben, "Lunch", "# Lunch")
 
@@ -192,18 +192,18 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
             patch("pknd.library.audience_changes.plan.is_admin", return_value=True),
             patch("pknd.library.versions.editors.is_admin", return_value=True),
         ):
-            early = await cem.library.readers.change(page, asked)
+            early = await cem.library.audience_changer.change(page, asked)
         with patch("pknd.library.deleting.plans.is_admin", return_value=True):
             request = RetractRequest(items=(page,), others=True, dry_run=True)
             *_, erasure = [one async for one in cem.library.items.retract_all(request)]
         assert "lacks earlier versions" in str(erasure)
         assert 'lacks earlier versions of "Plans"' in str(early.plan)
         asked = replace(asked, circle="team", dry_run=False, confirmed=True)
-        done = await ann.library.readers.change("secret/hr/", asked)
+        done = await ann.library.audience_changer.change("secret/hr/", asked)
         assert "lacks" not in str(done.plan) and "the trash of team keeps 1 page of this folder" in done.plan
         [new] = (parse_cid(one.item) for one in done.moved)
         [version] = ann.storage.env.store.read_now(lambda db: versions(db, new))
-        body = body_of(version)
+        body = require_item_body(version)
         assert (body.path, body.formerly, body.source, body.owner) == ("/hr", None, None, None)
 
 
@@ -253,7 +253,7 @@ async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: 
             return str(summary)
 
         async def in_team():
-            found = await ben.library.items.listed(ListFilter(audience="team"))
+            found = await ben.library.items.list_items(ListFilter(audience="team"))
             return sorted(one.title for one in found.items)
 
         await imported(book)
@@ -261,7 +261,7 @@ async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: 
         await settle()
         asked = ReadersRequest("board", circle="team", confirmed=True, others=True)
         assert 'next change replaces them: "Rye"' in str(
-            (await ann.library.readers.change("hr/", asked)).plan
+            (await ann.library.audience_changer.change("hr/", asked)).plan
         )
 
         write_files(book, {"hr/pay.md": "# Pay\n\nA raise in May.\n"})
@@ -283,7 +283,7 @@ async def test_copying_a_folder_again_updates_the_copies_and_keeps_the_partners_
 
         async def copy(**more):
             await settle()
-            done = await ann.library.readers.change("api/", replace(asked, **more))
+            done = await ann.library.audience_changer.change("api/", replace(asked, **more))
             await settle()
             assert not done.left
             return done
@@ -353,7 +353,7 @@ async def test_an_update_undoes_no_import_or_deletion_of_the_partner(tmp_path: P
             PublishRequest(path=str(file), audience="team", kind=Kind.PAGE, folder="api")
         )
         await ann.social.circles.admin("board", CircleRequest(("Cem",)))
-        [copy] = (await ann.library.readers.change("api/", asked)).moved
+        [copy] = (await ann.library.audience_changer.change("api/", asked)).moved
         await settle()
         theirs = await seen(cem, copy.item)
         if act == "import":
@@ -372,7 +372,7 @@ async def test_an_update_undoes_no_import_or_deletion_of_the_partner(tmp_path: P
         if act == "erase":
             await cem.library.items.retract(theirs.links[0], others=True)
             await settle()
-        assert (await ann.library.readers.change("api/", asked)).pages == 0
+        assert (await ann.library.audience_changer.change("api/", asked)).pages == 0
 
 
 @pytest.mark.slow
@@ -384,7 +384,9 @@ async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_pag
         old = (await write(ann if is_own else ben, "# Budget\n\nFigures.", "team", kind=Kind.PAGE)).item
         await settle()
         await ann.finding.watch_list.start_watching(WatchedRequest(item=old))
-        done = await ann.library.readers.change(old, ReadersRequest("board", confirmed=True, others=True))
+        done = await ann.library.audience_changer.change(
+            old, ReadersRequest("board", confirmed=True, others=True)
+        )
         assert done.published is not None
         new = done.published.item
         await ann.library.items.retract(new, trash=True)
@@ -411,9 +413,11 @@ async def test_news_favourites_and_links_follow_a_moved_page_into_the_trash(tmp_
         await settle()
         old = (await write(ben, "# Budget\n\nFigures.", "team", kind=Kind.PAGE)).item
         linking = (await write(ben, "# Plan\n\nSee [[Budget]].", "team", kind=Kind.PAGE)).item
-        await ben.library.shelf.star(old, wanted=True)
+        await ben.library.shelf.set_favourite(old, enabled=True)
         await settle()
-        done = await ann.library.readers.change(old, ReadersRequest("board", confirmed=True, others=True))
+        done = await ann.library.audience_changer.change(
+            old, ReadersRequest("board", confirmed=True, others=True)
+        )
         assert done.published is not None
         new = done.published.item
         await settle()

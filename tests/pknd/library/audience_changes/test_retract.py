@@ -60,7 +60,7 @@ async def _retracted(daemon: Daemon, request: RetractRequest) -> RetractSummary:
 
 
 async def _titles(daemon: Daemon) -> list[str]:
-    return sorted(one.title for one in (await daemon.library.items.listed(ListFilter(limit=200))).items)
+    return sorted(one.title for one in (await daemon.library.items.list_items(ListFilter(limit=200))).items)
 
 
 @pytest.mark.slow

@@ -21,7 +21,7 @@ from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.publishing.revisions import draft_next
+from pknd.library.publishing.revisions import draft_next_version
 from pknd.storage.store.records.lookup import get
 from tests.support.authoring import hits, refused, seen, text_of
 from tests.support.disk import files_with
@@ -49,7 +49,7 @@ async def events(person):
 
 
 async def titles(person, audience, **wanted):
-    found = await person.daemon.library.items.listed(ListFilter(audience=audience, **wanted))
+    found = await person.daemon.library.items.list_items(ListFilter(audience=audience, **wanted))
     return {item.title: item.item for item in found.items}
 
 
@@ -160,7 +160,7 @@ async def test_edits_that_missed_a_move_stay_with_their_writers(tmp_path: Path, 
         if is_joint:
             await change(cy, item, "Ask", "Inquire")
             await change(cy, item, "Inquire", "Call")
-        async with unaware_of(ann.daemon.library.readers.change(item, MOVE), people, ben, cy):
+        async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, ben, cy):
             await change(cy, item, "desk", "counter")
             await cy.stop()
             await change(ben, item, "[ ] Check", "[x] Check twice")
@@ -196,7 +196,7 @@ async def test_a_colleagues_files_bring_back_nothing(tmp_path: Path) -> None:
             await change(ben, items[name], "One.", "One qqsesame7.")
         await settle()
         for name in ("Alone", "Joint"):
-            await library.readers.change(items[name], MOVE)
+            await library.audience_changer.change(items[name], MOVE)
         await library.items.retract(items["Gone"], others=True)
         await erase_words(ann)
         await settle()
@@ -257,7 +257,7 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         assert found
         first = found.record
         text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
-        forged = draft_next(initial_state(first), first, text, (first.id,))
+        forged = draft_next_version(initial_state(first), first, text, (first.id,))
         await publish_unplanned(ben.daemon, [forged.with_fields(cleaned=ben.env.now())])
         await settle(20)
         assert await text_of(cy.daemon, item) == "Nonsense.\n"
@@ -298,7 +298,7 @@ async def test_a_followed_folder_brings_back_nothing(tmp_path: Path) -> None:
         async for _ in ben.daemon.transfer.folders.follow(FollowRequest(str(folder), CIRCLE, rest_s=0)):
             pass
         await settle()
-        await ann.daemon.library.readers.change((await titles(ann, CIRCLE))["Pay"], MOVE)
+        await ann.daemon.library.audience_changer.change((await titles(ann, CIRCLE))["Pay"], MOVE)
         await erase_words(ann)
         await settle()
 
@@ -322,7 +322,7 @@ async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) 
         item = await page(ann, TEXT)
         await change(cy, item, "Ask", "Inquire")
         files = {}
-        async with unaware_of(ann.daemon.library.readers.change(item, MOVE), people, ben, cy):
+        async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, ben, cy):
             for person in (ben, cy):
                 found = await person.env.store.read(lambda db: get(db, parse_cid(item)))
                 assert found and found.record.audience

@@ -33,7 +33,7 @@ MOVE = ReadersRequest("board", confirmed=True, others=True)
 
 
 async def sign(admin, item):
-    await admin.daemon.library.sign_offs.ask(item, AskRequest())
+    await admin.daemon.library.sign_offs.ask_to_read(item, AskRequest())
     await admin.daemon.library.sign_offs.sign(item, SignRequest())
     await admin.daemon.library.sign_offs.approve(item, SignRequest())
     await settle()
@@ -61,12 +61,13 @@ async def test_a_writer_cannot_delete_or_move_a_signed_text(tmp_path: Path) -> N
         dropped = await library.items.old_versions.drop(item)
         assert dropped.versions == 1 and "an admin can erase" in dropped.warnings[0]
         await refused(
-            library.readers.change(item, ReadersRequest("private", confirmed=True)), ErrorCode.NOT_YOURS
+            library.audience_changer.change(item, ReadersRequest("private", confirmed=True)),
+            ErrorCode.NOT_YOURS,
         )
         done = await library.items.retract(item)
         assert done.archived and "an admin can erase" in done.warnings[0]
         await settle()
-        assert (await ann.daemon.library.sign_offs.proof(item, ProofRequest())).signatures == 1
+        assert (await ann.daemon.library.sign_offs.export_proof(item, ProofRequest())).signatures == 1
         await ann.daemon.library.items.edit(item, EditRequest(restore=True))
         assert len((await seen(ann.daemon, item)).heads) == 1
 
@@ -85,7 +86,7 @@ async def test_the_asker_keeps_signatures_that_the_deleting_writer_lacked(tmp_pa
         await ann.start()
         await meet(ann, ben)
         await settle(seconds=15)
-        kept = (await ann.daemon.library.items.listed(ListFilter(audience="private"))).items
+        kept = (await ann.daemon.library.items.list_items(ListFilter(audience="private"))).items
         assert sorted([await proven(ann, one.item) for one in kept]) == [(TEXT, 3), (TEXT + "\nAlways.\n", 3)]
 
 
@@ -98,7 +99,7 @@ async def test_signatures_follow_into_a_section_stay_there_and_are_erased_with_t
         await ben.daemon.library.remarks.comment(item, CommentRequest("Even on Mondays?"))
         await sign(ann, item)
         await interrupt_move(ann.daemon, item, MOVE, before=item)
-        done = await library.readers.change(item, MOVE)
+        done = await library.audience_changer.change(item, MOVE)
         assert done.losses == Losses(1, comments=1, signatures=1, approvals=1, requests=1)
         assert "the section gets a copy of 1 comment, 1 signature and 1 approval" in done.plan[1]
         file, listing = await annexes(cy, item)
@@ -111,14 +112,14 @@ async def test_signatures_follow_into_a_section_stay_there_and_are_erased_with_t
         async for _ in library.items.retract_all(RetractRequest(words="Mondays", circle="board")):
             pass
         await library.items.edit(listing.id, EditRequest(text="Shortened.\n"))
-        back = (await library.readers.change(item, replace(MOVE, audience=CIRCLE))).published
+        back = (await library.audience_changer.change(item, replace(MOVE, audience=CIRCLE))).published
         assert back is not None
         assert (await annexes(cy, back.item), await annexes(ben, back.item)) == ([file, listing], [])
         async for _ in library.items.retract_all(RetractRequest((back.item,), others=True)):
             pass
         await settle()
         await cy.env.store.erase_traces()
-        assert not (await cy.daemon.library.items.listed(ListFilter(audience="board"))).items
+        assert not (await cy.daemon.library.items.list_items(ListFilter(audience="board"))).items
         assert not files_with(cy.env.store.home, b"qqkind")
 
 
@@ -132,7 +133,7 @@ async def test_a_newcomer_gets_earlier_signatures_only_after_a_second_yes(tmp_pa
         await circles.add(CIRCLE, CircleRequest(("Cy",)))
         await circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
         for item, yes in zip(items, (False, True), strict=True):
-            done = await ann.daemon.library.readers.change(item, replace(MOVE, signatures=yes))
+            done = await ann.daemon.library.audience_changer.change(item, replace(MOVE, signatures=yes))
             assert done.published is not None and done.new_readers == ("Cy",)
             assert (len(await annexes(ann, item)), len(await annexes(cy, done.published.item))) == (
                 2,
@@ -140,9 +141,9 @@ async def test_a_newcomer_gets_earlier_signatures_only_after_a_second_yes(tmp_pa
             )
 
         await circles.new_section("safe", CIRCLE, CircleRequest())
-        done = await ann.daemon.library.readers.change(items[1], replace(MOVE, audience="safe"))
+        done = await ann.daemon.library.audience_changer.change(items[1], replace(MOVE, audience="safe"))
         assert "only one computer" in done.plan[1]
         file, _ = await annexes(ann, items[1])
         assert (await seen(ann.daemon, file.id)).audience == "safe"
         assert await proven(ann, file.id) == (TEXT + "b", 1)
-        assert len((await cy.daemon.library.items.listed(ListFilter(audience="board"))).items) == 1
+        assert len((await cy.daemon.library.items.list_items(ListFilter(audience="board"))).items) == 1

@@ -41,7 +41,7 @@ async def test_a_name_goes_from_a_team_its_drafts_and_on_request_its_sections(tm
         await library.remarks.comment(plan, CommentRequest("Really?", quote="The market"))
         await library.sign_offs.sign(pay, SignRequest())
         await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest())
-        await library.readers.change(pay, ReadersRequest("board", confirmed=True))
+        await library.audience_changer.change(pay, ReadersRequest("board", confirmed=True))
         draft = PrivateDraft("new", None, DraftContent("Party", (), "Invite Mark."), 1, fields={"to": CIRCLE})
         await store.write(lambda db: put_private_draft(db, draft))
 

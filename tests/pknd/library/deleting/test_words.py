@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pknd.library.deleting.words import Words
+from pknd.library.deleting.words import WordMatcher
 
 NAME = "Ida Miller"
 CASES = [
@@ -38,18 +38,20 @@ CASES = [
 
 @pytest.mark.parametrize(("typed", "text", "cleaned"), CASES)
 def test_only_the_words_go(typed: str, text: str, cleaned: str) -> None:
-    assert Words(typed).cleaned(text, "text/markdown") == cleaned
-    assert not Words(typed).are_in(cleaned)
+    assert WordMatcher(typed).erase_from(text, "text/markdown") == cleaned
+    assert not WordMatcher(typed).matches_any(cleaned)
 
 
 def test_a_hit_stands_in_its_line_and_longer_words_go_only_by_choice() -> None:
     text = "# Plan\n\n- Ask **Mark** today.\n- The market grows.\n"
-    assert [(hit.before, hit.words, hit.after, hit.is_spared) for hit in Words("mark").hits(text)] == [
+    assert [
+        (hit.before, hit.words, hit.after, hit.is_spared) for hit in WordMatcher("mark").find_hits(text)
+    ] == [
         ("Ask ", "Mark", " today.", False),
         ("The ", "mark", "et grows.", True),
     ]
-    assert "The [erased]et" in Words("mark", inside=True).cleaned(text)
+    assert "The [erased]et" in WordMatcher("mark", inside=True).erase_from(text)
 
 
 def test_a_line_for_a_log_hides_every_spelling() -> None:
-    assert Words("pa$$-77").masked("pa$$-77 or /pa%24%24-77") == "… or /…"
+    assert WordMatcher("pa$$-77").mask_in("pa$$-77 or /pa%24%24-77") == "… or /…"

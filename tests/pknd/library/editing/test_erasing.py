@@ -27,7 +27,7 @@ PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><!-- qqpassport --></svg>'
 
 
 async def listed(person, **wanted):
-    found = await person.daemon.library.items.listed(ListFilter(audience=CIRCLE, **wanted))
+    found = await person.daemon.library.items.list_items(ListFilter(audience=CIRCLE, **wanted))
     return sorted(one.title for one in found.items)
 
 
@@ -219,7 +219,7 @@ async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: 
         await meet(ben, ann)
         await settle()
         await run(ann, words="qqsesame", circle=CIRCLE)
-        [draft] = (await ben.daemon.library.drafts.listed()).drafts
+        [draft] = (await ben.daemon.library.drafts.list_all()).drafts
         assert "new counter" in str(draft.text)
         assert not await has_on_disk(ann, b"qqsesame")
 
@@ -245,5 +245,5 @@ async def test_erasing_a_late_edit_brings_back_no_deleted_line_and_warns(tmp_pat
         await run(ann, words="qqsesame", circle=CIRCLE)
         for one in (ann, ben):
             assert await text_of(one.daemon, item) == "# Router\n\nKey: [erased]\nRoom 2\n"
-        [draft] = (await ben.daemon.library.drafts.listed()).drafts
+        [draft] = (await ben.daemon.library.drafts.list_all()).drafts
         assert str(draft.text).count("Bring a cable") == 1

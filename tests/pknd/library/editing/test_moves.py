@@ -14,7 +14,7 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.paths import is_rank
-from pknd.library.editing.ranks import Key, new_ranks
+from pknd.library.editing.ranks import EntryKey, compute_ranks
 from tests.support.authoring import refused, seen
 from tests.support.folders import imported, write
 from tests.support.inside import Inside, until_so
@@ -84,19 +84,19 @@ async def page(daemon, title, folder, audience="team", kind=Kind.PAGE):
 
 
 def test_any_drag_gives_the_wanted_order_and_ranks_stay_valid():
-    chance, order, written = Random(1), list[Key]("abcdefgh"), 0
-    ranks: dict[Key, str] = dict.fromkeys("abc", "i")
+    chance, order, written = Random(1), list[EntryKey]("abcdefgh"), 0
+    ranks: dict[EntryKey, str] = dict.fromkeys("abc", "i")
     # Most drags go into one gap, which runs out of room.
     for at in (chance.randrange(8) if turn % 50 == 0 else 3 for turn in range(1500)):
         order.insert(at, moved := order.pop(4))
-        ranks |= (found := new_ranks(order, ranks, {moved}, lambda _: True) or {})
+        ranks |= (found := compute_ranks(order, ranks, {moved}, lambda _: True) or {})
         written += len(found)
         assert sorted(order, key=lambda key: (ranks.get(key, "~"), key)) == order
     assert all(map(is_rank, ranks.values()))
     assert written < 1600
     ranks = {"a": "i", "c": "i" + "0" * 62 + "1"}
-    assert set(new_ranks("abc", ranks, {"b"}, lambda _: True) or ()) == {"b", "c"}
-    assert new_ranks("abc", ranks, {"b"}, "b".__eq__) is None
+    assert set(compute_ranks("abc", ranks, {"b"}, lambda _: True) or ()) == {"b", "c"}
+    assert compute_ranks("abc", ranks, {"b"}, "b".__eq__) is None
 
 
 @pytest.mark.slow

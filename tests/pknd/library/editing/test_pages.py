@@ -17,7 +17,7 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import cid_text, parse_cid, raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
-from pknd.library.versions.successors import replaced_by
+from pknd.library.versions.successors import order_replaced_ids
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import versions
@@ -183,13 +183,13 @@ async def test_an_earlier_version_comes_back_whatever_is_current(tmp_path: Path)
         await refused(
             ann.library.items.edit(f"{note.id}@5", EditRequest(restore=True)), ErrorCode.NO_SUCH_ITEM
         )
-        changes = await ann.library.editing.changes(note.id, "2", None, timeout_s=5)
+        changes = await ann.library.editing.compare_versions(note.id, "2", None, timeout_s=5)
         assert (changes.before.number, changes.after.number) == (2, 4)
         assert "-# Other\n" in changes.diff and changes.tags_added == ("bread",)
-        last = await ann.library.editing.changes(note.id, None, None, timeout_s=5)
+        last = await ann.library.editing.compare_versions(note.id, None, None, timeout_s=5)
         assert last.after.number == 4
         await refused(
-            ann.library.editing.changes(f"{note.id}@1", None, None, timeout_s=5), ErrorCode.CONFLICT
+            ann.library.editing.compare_versions(f"{note.id}@1", None, None, timeout_s=5), ErrorCode.CONFLICT
         )
 
 
@@ -248,7 +248,7 @@ def test_a_reader_who_sees_few_authors_has_one_current_version(
             kind="page",
             time=NOW + 1 + number,
             item=page.id,
-            replaces=replaced_by(held, [newest.id]),
+            replaces=order_replaced_ids(held, [newest.id]),
         )
         ingest(db, newest, now=NOW)
     assert [one.record.id for one in versions(db, page.id) if one.head] == [newest.id]
@@ -296,14 +296,14 @@ async def test_an_edit_does_not_make_a_colleagues_page_ones_own(tmp_path: Path) 
         await refused(library.editing.cut(door, for_all), ErrorCode.CONFLICT)
         cutting = await library.editing.cut(door, CutRequest(text="The door"))
         assert cutting.audience == "private"
-        moved = library.readers.change(cutting.id, ReadersRequest("public", confirmed=True))
+        moved = library.audience_changer.change(cutting.id, ReadersRequest("public", confirmed=True))
         assert "whose author chose other readers" in await refused(moved, ErrorCode.CONFLICT)
 
         own = await team_page(bruno, "# Gate\n\nThe door is in the gate.\n")
         assert (await library.editing.cut(own, for_all)).audience == "public"
         cutting = await library.editing.cut(own, CutRequest(text="The door"))
         assert cutting.audience == CIRCLE
-        moved = library.readers.change(cutting.id, ReadersRequest("public", confirmed=True))
+        moved = library.audience_changer.change(cutting.id, ReadersRequest("public", confirmed=True))
         published = (await moved).published
         assert published is not None and published.audience == "public"
 

@@ -17,7 +17,7 @@ from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import parse_cid
 from pknd.daemon import Daemon
 from pknd.faces.control.bindings import EditBases
-from pknd.library.editing.filing import file_items
+from pknd.library.editing.filing import move_to_folders
 from pknd.library.remarks.verdicts import YEAR_MS
 from tests.support.authoring import TEXT, finds, friends, has_states, reaches, reads, refused, seen
 from tests.support.homes import back_up, go_back
@@ -72,7 +72,7 @@ async def test_the_author_decides_on_suggestions_after_the_text_has_moved_on(tmp
         await refused(accept(ben, sent), ErrorCode.NOT_YOURS)
         await ann.library.items.edit(note.id, EditRequest(text=WEEKLY + "%%mine%%"))
         await has_states(ann, note.id, "open", "open")
-        comment = await ann.library.items.comment(sent.id)
+        comment = await ann.library.items.show_comment(sent.id)
         assert "Crust!" in comment.text and "Bake at 240" in comment.text and "psst" not in repr(comment)
 
         await accept(ann, sent)
@@ -206,7 +206,9 @@ async def test_a_change_brings_linked_files_once_and_needs_no_foreign_item(tmp_p
     async with friends(tmp_path) as (ann, ben):
         note, items = await ann.library.items.publish(PublishRequest(text=TEXT)), ben.library.items
         await reaches(ben, note)
-        await (file := await items.attaching.upload(PublishRequest(path=str(path)), note.id)).publish()
+        await (
+            file := await items.attaching.prepare_upload(PublishRequest(path=str(path)), note.id)
+        ).publish()
         diary = await items.publish(PublishRequest(text="Diary", audience="private"))
         text = f"{TEXT}\n[a](pkn:{file.item}) [b](pkn:{file.item}) ![](pkn:{diary.id})\n"
         sent = await items.edit(note.id, EditRequest(text=text, suggest=True))
@@ -215,7 +217,7 @@ async def test_a_change_brings_linked_files_once_and_needs_no_foreign_item(tmp_p
         await finds(ann, "plan", "plan.bin")
         published = (await accept(ann, sent)).published
         assert published is not None and "you do not have" in published.warnings[0]
-        [copy] = (await ann.library.items.listed(ListFilter(mine=True, kind=Kind.FILE))).items
+        [copy] = (await ann.library.items.list_items(ListFilter(mine=True, kind=Kind.FILE))).items
         assert (await seen(ann, note.id)).text == text.replace(file.item, copy.id)
 
 
@@ -226,11 +228,11 @@ async def test_a_move_keeps_the_verdicts_and_the_age_of_a_text(tmp_path: Path) -
         old, true = [await library.items.publish(PublishRequest(text=text)) for text in (TEXT, HOT)]
         ann.offset = 2 * YEAR_MS
         await library.remarks.comment(true.id, CommentRequest("", mark=STILL_TRUE))
-        async for _ in file_items(
+        async for _ in move_to_folders(
             ann.env.store, library.publisher, {parse_cid(one.id): "/a" for one in (old, true)}
         ):
             pass
-        assert [one.item for one in (await library.items.listed(ListFilter(unconfirmed=True))).items] == [
+        assert [one.item for one in (await library.items.list_items(ListFilter(unconfirmed=True))).items] == [
             old.id
         ]
         assert (await seen(ann.daemon, true.id)).verdicts

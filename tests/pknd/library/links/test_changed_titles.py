@@ -12,7 +12,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
-from pknd.library.editing.placing import place_draft
+from pknd.library.editing.placing import draft_placement
 from pknd.storage.store.records.states import state_of
 from tests.support.audience_changes import write
 from tests.support.authoring import friends, seen
@@ -30,7 +30,7 @@ async def place(daemon: Daemon, item: str, path: str | None = None) -> None:
     store, publisher = daemon.storage.env.store, daemon.library.publisher
     state = store.read_now(lambda db: state_of(db, parse_cid(item)))
     placement = Placement(path=path) if path else Placement(trash=state.heads)
-    draft = store.read_now(lambda db: place_draft(db, state, placement))
+    draft = store.read_now(lambda db: draft_placement(db, state, placement))
     await publisher.commit([draft])
 
 
@@ -75,7 +75,7 @@ async def test_links_follow_a_move_and_name_the_trash(tmp_path: Path) -> None:
             for item in (start, index):
                 assert "This page is in the trash." in (await browser.get(f"/items/{item}"))[1]
             assert "This page is in the trash." not in (await browser.get(f"/items/{itself}"))[1]
-        draft = await ann.library.items.links.draft("[[Rules]]", to="team")
+        draft = await ann.library.items.links.resolve_draft("[[Rules]]", to="team")
         assert draft.warnings == ('it links to "Rules" in the trash',)
         newer = await page(ann, "Rules")
         assert (await seen(ann, index)).targets == {"[[Rules]]": newer}

@@ -4,7 +4,7 @@ import pytest
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.library.links.guesses import guessed
+from pknd.library.links.guesses import guess_link_targets
 
 
 @pytest.mark.parametrize(
@@ -18,5 +18,5 @@ from pknd.library.links.guesses import guessed
 )
 def test_names_and_order_tell_the_target(names: list[str], expected: dict[str, int | None]) -> None:
     items = {Cid(bytes([number])): Item("A title", name=name) for number, name in enumerate(names)}
-    found = guessed(list(expected), items, in_order=True)
+    found = guess_link_targets(list(expected), items, in_order=True)
     assert {href: found[href][0] if href in found else None for href in expected} == expected

@@ -12,7 +12,7 @@ from markupsafe import Markup
 from pkn_protocol.records.ids import AuthorId, did_key
 from pknd.faces.web.common.mentions import with_mentions
 from pknd.library.links.mention_names import mentions_in
-from pknd.library.links.mentions import MentionAudience, mention_warnings, mentioned, without_petnames
+from pknd.library.links.mentions import MentionAudience, mention_warnings, mentioned_readers, without_petnames
 from pknd.social.trust.view import PeopleView
 
 NAMES = ["Me", "Anna", "Anna Maria", "Seán O'Neil", "Kim", "Kim", "田中", "Outsider"]
@@ -41,7 +41,7 @@ THIS_KIM = f"@Kim#{did_key(KIM)[-6:]}"
     ],
 )
 def test_a_text_mentions(text: str, people: list[AuthorId]) -> None:
-    assert list(mentioned(VIEW, text, READERS)) == people
+    assert list(mentioned_readers(VIEW, text, READERS)) == people
 
 
 def test_the_writer_learns_who_is_not_told() -> None:
@@ -49,12 +49,12 @@ def test_the_writer_learns_who_is_not_told() -> None:
     assert THIS_KIM in namesakes
     assert outsider.startswith("Outsider cannot read this")
     assert typo.endswith("did you mean @Anna?")
-    [unsure] = mention_warnings(VIEW, "@Outsider", replace(READERS, through=ANNA))
+    [unsure] = mention_warnings(VIEW, "@Outsider", replace(READERS, trusted_by=ANNA))
     assert "only if Anna trusts them" in unsure
 
 
 def test_a_reader_goes_before_a_namesake() -> None:
-    assert mentioned(VIEW, "@Kim", MentionAudience("trusted", frozenset({OTHER_KIM}))) == (OTHER_KIM,)
+    assert mentioned_readers(VIEW, "@Kim", MentionAudience("trusted", frozenset({OTHER_KIM}))) == (OTHER_KIM,)
 
 
 def test_only_prose_becomes_a_link() -> None:
@@ -69,4 +69,6 @@ def test_only_prose_becomes_a_link() -> None:
 )
 def test_any_text_is_read_and_stays_as_it_is(text: str) -> None:
     assert without_petnames(VIEW, text) == text
-    assert all(one.text in text for one in mentions_in(VIEW, text, mentioned(VIEW, text, READERS), None))
+    assert all(
+        one.text in text for one in mentions_in(VIEW, text, mentioned_readers(VIEW, text, READERS), None)
+    )

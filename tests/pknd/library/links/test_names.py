@@ -98,9 +98,9 @@ def names() -> FileNameIndex:
     for file in FILES:
         number = found.add(f"{ROOT}/{file}")
         if file == "x.org":
-            found.call(number, ["id:12-34"])
+            found.set_aliases(number, ["id:12-34"])
         if file == "plants/Garlic.md":
-            found.call(number, ["The bulb  of the Year"])
+            found.set_aliases(number, ["The bulb  of the Year"])
     return found
 
 

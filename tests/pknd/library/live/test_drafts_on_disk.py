@@ -103,7 +103,7 @@ async def test_a_flood_is_bounded_and_slows_only_its_sender(tmp_path: Path) -> N
         async def reach(contact: m.Contact, _: object) -> None:
             dialled.append(contact)
 
-        live.colleagues._reach = reach
+        live.colleagues._connect = reach
         async with editor(ada, item) as first, editor(ben, item):
             await settle()
             room, author = first.tab.room, ben.env.keys.author
@@ -113,7 +113,7 @@ async def test_a_flood_is_bounded_and_slows_only_its_sender(tmp_path: Path) -> N
                 await live.receive(connection, m.Writing(room.item, room.circle, writer, 1))
                 if number % 10 == 0:
                     await settle(0.01)
-            assert len(live.colleagues.writing(room.item)) <= 258 and 0 < len(dialled) <= 24
+            assert len(live.colleagues.announcements(room.item)) <= 258 and 0 < len(dialled) <= 24
 
             # Each of these makes the receiver walk the line, and is then ignored.
             tree = room.session.tree

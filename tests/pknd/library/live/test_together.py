@@ -40,11 +40,11 @@ async def test_a_meeting_ends_in_versions_that_name_its_writers(tmp_path: Path) 
         async with editor(ada, item) as first, editor(ben, item) as second, editor(ben, item) as third:
             await settle()
             assert first.last["draft"]["text"] == TEXT
-            assert {one.name for one in cleo.daemon.library.live.writing(item)} == {"Ada", "Ben"}
+            assert {one.name for one in cleo.daemon.library.live.current_writers(item)} == {"Ada", "Ben"}
             first.type("a1", "a2")
             second.type("b1")
             third.type("b2")
-            second.tab.point("7")
+            second.tab.move_cursor("7")
             await settle()
             assert first.words == second.words == third.words
             assert sorted(first.words) == ["a1", "a2", "b1", "b2"]
@@ -75,7 +75,7 @@ async def test_a_meeting_ends_in_versions_that_name_its_writers(tmp_path: Path) 
             await settle()
             assert (await first.done()).unchanged
         await settle()
-        assert not cleo.daemon.library.live.writing(item)
+        assert not cleo.daemon.library.live.current_writers(item)
 
         tap = Tap()
         tap.listen(ada.daemon)
@@ -144,7 +144,7 @@ async def test_an_earlier_draft_joins_after_a_yes_and_only_once(tmp_path: Path) 
                 second.type("his")
                 await settle()
                 with pytest.raises(DomainError, match="others are writing"):
-                    await first.tab.forget(first.last["draft"]["key"])
+                    await first.tab.discard_draft(first.last["draft"]["key"])
 
         # Both return to a page that has changed, and both say yes.
         await change(ada, item, "all", "none")
@@ -171,7 +171,7 @@ async def test_only_present_writers_take_part_and_erasure_takes_the_draft(tmp_pa
                 await ada.daemon.social.circles.remove(CIRCLE, CircleRequest(people=("Dan",)))
                 await settle()
                 assert (reader.last["ended"]["reason"], leaver.last["ended"]["reason"]) == ("reader", "left")
-            assert tree is not None and not await cleo.daemon.library.live.is_shared(item)
+            assert tree is not None and not await cleo.daemon.library.live.can_edit_live(item)
             batch = Batch(bytes(8), 1, cleo.env.keys.author, "forbidden")
             for message in (session.greeting(), m.Steps(session.item, tree.head, (batch,))):
                 await cleo.daemon.network.channel.connections[ada.env.keys.device].send(message)
@@ -181,7 +181,7 @@ async def test_only_present_writers_take_part_and_erasure_takes_the_draft(tmp_pa
             assert not on_disk(cleo, b"swordfish") and not on_disk(dan, b"swordfish")
             assert {one["name"] for one in first.last["people"]["people"]} == {"Ada", "Ben"}
             with pytest.raises(DomainError, match="too large"):
-                first.tab.offer(first.head, [{"tab": "0" * 16, "seq": 1, "steps": "x" * 300_000}])
+                first.tab.submit_edits(first.head, [{"tab": "0" * 16, "seq": 1, "steps": "x" * 300_000}])
 
             await first.done()
             first.type("marlin")

@@ -33,7 +33,7 @@ async def test_the_same_address_is_the_same_item(tmp_path: Path) -> None:
         noted = await items.publish(PublishRequest(url=URL, text="after frost"))
         assert noted.item == first.item
         assert (await items.show(first.item, fetch=False, timeout_s=1)).text == "after frost"
-        [listed] = (await items.listed(ListFilter())).items
+        [listed] = (await items.list_items(ListFilter())).items
         assert listed.title == "Sloe gin"
 
 

@@ -25,7 +25,7 @@ from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.base.errors import DomainError
-from pknd.library.editing.filing import file_items
+from pknd.library.editing.filing import move_to_folders
 from pknd.library.publishing.gate import Gate
 from pknd.library.wiring import LibraryWing
 from pknd.social.circles.roles import Roles
@@ -66,7 +66,7 @@ class Scene:
     async def words(self) -> str:
         """Gather what Ann sees in her items, remarks and drafts. Notes of history count for comments only."""
         found = [str(await drafts(self.ann))]
-        for one in (await self.library.items.listed(ListFilter(attachments=True))).items:
+        for one in (await self.library.items.list_items(ListFilter(attachments=True))).items:
             shown = await seen(self.ann.daemon, one.item)
             found += [
                 shown.title,
@@ -120,7 +120,7 @@ async def _import(at: Scene) -> bool:
 
 
 async def _attach(at: Scene) -> str:
-    upload = await at.library.items.attaching.upload(at.file("Zebra.svg", PICTURE), at.item)
+    upload = await at.library.items.attaching.prepare_upload(at.file("Zebra.svg", PICTURE), at.item)
     await change(at.ann, at.item, "First line.", f"![](pkn:{upload.item})")
     assert (await seen(at.ann.daemon, upload.item)).have_payload  # No act can come between the two.
     await upload.publish()
@@ -128,7 +128,7 @@ async def _attach(at: Scene) -> str:
 
 
 async def _share_file(at: Scene) -> None:
-    await (await at.library.items.attaching.upload(at.file("Zebra.svg", PICTURE), at.item)).publish()
+    await (await at.library.items.attaching.prepare_upload(at.file("Zebra.svg", PICTURE), at.item)).publish()
 
 
 async def _convert(at: Scene) -> None:
@@ -150,7 +150,7 @@ async def _accept(at: Scene) -> None:
 
 
 async def _file_items(at: Scene) -> bool:
-    steps = file_items(at.ann.env.store, at.library.publisher, {parse_cid(at.item): "/Zebra"})
+    steps = move_to_folders(at.ann.env.store, at.library.publisher, {parse_cid(at.item): "/Zebra"})
     return not [step async for step in steps if isinstance(step, UnmovedItem)]
 
 
@@ -311,7 +311,10 @@ async def test_a_file_that_is_published_twice_at_once_is_one_item(tmp_path: Path
     async with scene(tmp_path) as at:
         publish = partial(at.library.items.publish, at.file("zebra.md", "# Zebra\n"))
         assert await race(at.ann, publish(), publish)
-        assert [one.title for one in (await at.library.items.listed(ListFilter())).items] == ["Zebra", "Wifi"]
+        assert [one.title for one in (await at.library.items.list_items(ListFilter())).items] == [
+            "Zebra",
+            "Wifi",
+        ]
 
 
 @pytest.mark.slow
@@ -352,12 +355,12 @@ async def test_a_kill_at_any_step_of_a_move_leaves_the_page_whole(tmp_path: Path
             and b"".join([part async for part in content.chunks]) == picture.encode()
         )
         return sorted(
-            (one.title, one.audience) for one in (await items.listed(ListFilter(attachments=True))).items
+            (one.title, one.audience) for one in (await items.list_items(ListFilter(attachments=True))).items
         )
 
     async with scene(tmp_path) as at:
         await at.ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(()))
-        upload = await at.library.items.attaching.upload(at.file("oven.svg", picture))
+        upload = await at.library.items.attaching.prepare_upload(at.file("oven.svg", picture))
         await upload.publish()
         await settle()
         # Ben's edit makes it an admin's erasure.

@@ -25,8 +25,8 @@ from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.base.errors import DomainError
 from pknd.formats.recognition.programs import FileFailed
 from pknd.formats.recognition.steps import Step
-from pknd.library.publishing.gate import word_drafts
-from pknd.library.recognition.writing import replace_words, write_steps
+from pknd.library.publishing.gate import recognised_word_drafts
+from pknd.library.recognition.writing import replace_words, write_words
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
 from tests.support import settling
@@ -61,7 +61,7 @@ async def scanned(person: Inside, file: Path, *texts: str, audience: str = CIRCL
 async def write(person: Inside, item: str, *parts: RecognisedPart) -> None:
     held = person.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
     assert held is not None
-    await person.daemon.library.publisher.commit(word_drafts(held.record, parts))
+    await person.daemon.library.publisher.commit(recognised_word_drafts(held.record, parts))
 
 
 async def turn(person: Inside, setting: str) -> RecognitionState:
@@ -89,7 +89,7 @@ async def misread(person: Inside, file: Path, pages: dict[str, str]) -> str:
 
 
 async def again(person: Inside, item: str | None = None, **flags: Any) -> AgainQueued:
-    queued = await person.daemon.library.recognition.again(AgainRequest(item, **flags))
+    queued = await person.daemon.library.recognition.recognise_again(AgainRequest(item, **flags))
     await settle()
     return queued
 
@@ -155,7 +155,7 @@ async def test_a_request_does_not_cover_an_erasure_that_comes_while_it_waits(tmp
     async with wiki(tmp_path, "Anna") as (anna,):
         item = await misread(anna, tmp_path / "a.pdf", {"The walrus swims": "Tbe"})
         await page(anna, "# Zoo\n\nThe walrus")
-        await anna.daemon.library.recognition.again(AgainRequest(item))
+        await anna.daemon.library.recognition.recognise_again(AgainRequest(item))
         await anna.daemon.social.settings.set("recognise", "off")
         await erase(anna, "walrus")
         await anna.daemon.social.settings.set("recognise", "mine")
@@ -331,7 +331,7 @@ async def test_a_gap_that_a_better_reading_fills_is_gone_despite_a_later_correct
             lambda db: (state_of(db, parse_cid(item)), current_version(db, parse_cid(item)))
         )
         assert held is not None
-        await write_steps(anna.daemon.library.publisher, state, held.record, 0, steps(), pytest.fail)
+        await write_words(anna.daemon.library.publisher, state, held.record, 0, steps(), pytest.fail)
         await anna.daemon.library.corrections.correct(item, CorrectRequest("Page8", "End"))
         assert (await turn(anna, "mine")).failed
         await again(anna, item)
@@ -435,7 +435,7 @@ async def test_a_recording_is_heard_again_up_to_its_corrected_minutes(tmp_path):
             RecognisedPart(0, 8, (Paragraph(0, "Elegant"),)),
             RecognisedPart(8, 12, (Paragraph(8, "My brother"),), True, 1),
         ]
-        await daemon.library.publisher.commit(word_drafts(held.record, parts))
+        await daemon.library.publisher.commit(recognised_word_drafts(held.record, parts))
         for key, value in (("recognise", "mine"), ("speech_model", "tiny")):
             await daemon.social.settings.set(key, value)
             await settle()

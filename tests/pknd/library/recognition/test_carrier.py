@@ -18,7 +18,7 @@ from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.base.errors import DomainError
-from pknd.library.publishing.gate import word_drafts
+from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantExchange
 from pknd.storage.store.records.states import current_version
@@ -414,7 +414,7 @@ async def test_words_count_only_from_the_owner_or_a_writer(tmp_path):
                 await bruno.daemon.library.corrections.correct(item, CorrectRequest("Thanks", "Ciao"))
         held = bruno.env.store.read_now(lambda db: current_version(db, parse_cid(public)))
         assert held is not None
-        await bruno.daemon.library.publisher.commit(word_drafts(held.record, [forged]))
+        await bruno.daemon.library.publisher.commit(recognised_word_drafts(held.record, [forged]))
         await settle()
         assert len(rows(anna, "SELECT id FROM record WHERE mark = 'words'")) == 3
         assert not await found(anna, "pills") and (await shown(anna, public)).spoken[0].text == SAID[0]

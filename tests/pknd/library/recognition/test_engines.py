@@ -18,7 +18,7 @@ from pkn_protocol.control.recognition import RecognitionState
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, RecognisedPart
-from pknd.library.publishing.gate import word_drafts
+from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.storage.store.records.states import current_version
 from tests.support import settling
 from tests.support.disk import small_volume
@@ -93,7 +93,7 @@ async def test_work_resumes_behind_the_last_part_despite_a_missing_language(tmp_
         held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
         await daemon.library.publisher.commit(
-            word_drafts(held.record, [RecognisedPart(0, 2000, (Paragraph(1000, "Prior"),))])
+            recognised_word_drafts(held.record, [RecognisedPart(0, 2000, (Paragraph(1000, "Prior"),))])
         )
         assert "only a part" in ((await shown(anna, item)).missing_text or "")
         [obstacle] = (await turn_on(anna, scan_languages="en, yi")).obstacles

@@ -84,8 +84,8 @@ class Writer:
     def pass_on(self) -> int:
         """Write all that is due; how many records that was."""
         written = 0
-        while self._passing._is_due(self.db):
-            now = len(self._passing._write(self.db))
+        while self._passing._has_pending_work(self.db):
+            now = len(self._passing._write_batch(self.db))
             assert now, "what is due cannot be written"
             written += now
         return written

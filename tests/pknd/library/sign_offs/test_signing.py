@@ -50,14 +50,14 @@ from tests.support.wiki import CIRCLE, change, page, wiki
 
 async def waiting(person: Inside) -> int:
     await settle()
-    return len((await person.daemon.library.sign_offs.to_read()).requests)
+    return len((await person.daemon.library.sign_offs.inbox_requests()).requests)
 
 
 @pytest.mark.long
 async def test_a_signature_holds_on_all_machines_and_outlasts_a_restore(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         asking, item = ann.daemon.library.sign_offs, await page(ann, "# Rules\n\nOne.\n")
-        await asking.ask(item, AskRequest(people=("Ben",)))
+        await asking.ask_to_read(item, AskRequest(people=("Ben",)))
         assert (await waiting(ann), await waiting(ben)) == (0, 1)
         await join(laptop := another_machine(ben), ben)
         await ben.stop()
@@ -74,15 +74,15 @@ async def test_a_signature_holds_on_all_machines_and_outlasts_a_restore(tmp_path
         await ben.start()
         await meet(ben, ann)
         assert await waiting(ben) == 0
-        proof = await asking.proof(item, ProofRequest())
+        proof = await asking.export_proof(item, ProofRequest())
         assert [one.signer for one in check_proof(proof.content.encode()).file.marks] == ["Ann", "Ben"]
 
         # A dropped version leaves the record, but no proof.
         await change(ann, item, "One", "Two")
         await ann.daemon.library.items.old_versions.drop(item)
         await settle()
-        assert [one.state for one in (await asking.record(item, RequestChoice())).signers] == ["signed"]
-        assert "erased" in await refused(asking.proof(item, ProofRequest()), "no-such-item")
+        assert [one.state for one in (await asking.report(item, RequestChoice())).signers] == ["signed"]
+        assert "erased" in await refused(asking.export_proof(item, ProofRequest()), "no-such-item")
         await ben.daemon.library.items.retract(signed.id)
         assert await waiting(ben) == 1
         await ben.daemon.library.sign_offs.sign(item, SignRequest())
@@ -95,7 +95,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
         (scan := tmp_path / "rules.bin").write_bytes(content := b"\xff\x00" * 600_000)
         file = (await ann.daemon.library.items.publish(PublishRequest(path=str(scan), audience=CIRCLE))).item
         await signing.approve(file, SignRequest())
-        assert check_proof((await signing.proof(file, ProofRequest())).content.encode()).contents == (
+        assert check_proof((await signing.export_proof(file, ProofRequest())).content.encode()).contents == (
             content,
         )
 
@@ -103,7 +103,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
         await ben.daemon.library.remarks.comment(item, CommentRequest("", mark=STILL_TRUE))
         await change(ann, item, "One", "Two")
         await settle()
-        assert "+Two." in (await ben.daemon.library.sign_offs.changes(item, SinceRequest())).diff
+        assert "+Two." in (await ben.daemon.library.sign_offs.changes_since_signed(item, SinceRequest())).diff
         async with browser_of(ben.daemon) as browser:
             assert "since you confirmed version 1" in (await browser.get(f"/items/{item}"))[1]
             assert "<ins>Two" in (await browser.get(f"/items/{item}/since"))[1]
@@ -150,7 +150,7 @@ async def test_500_members_sign_a_page_with_1000_versions(tmp_path: Path) -> Non
         ]
         guests = CircleRequest(people=tuple(did_key(one.public) for one, _ in keys), past=True)
         await ann.daemon.social.circles.add(CIRCLE, guests)
-        asked = await library.sign_offs.ask(item, AskRequest())
+        asked = await library.sign_offs.ask_to_read(item, AskRequest())
         [audience], now = library.publisher.people.circles, ann.now()
         epoch, base = await key_of(ann.daemon, audience), tuple(map(parse_cid, asked.text.versions))
         for number, (person, desk) in enumerate(keys):
@@ -177,7 +177,7 @@ async def test_500_members_sign_a_page_with_1000_versions(tmp_path: Path) -> Non
         assert not any(
             one.comment for one in (await ann.daemon.finding.news.news(limit=100, bundled=False)).lines
         )
-        proof = await library.sign_offs.proof(item, ProofRequest())
+        proof = await library.sign_offs.export_proof(item, ProofRequest())
         assert len(check_proof(proof.content.encode()).file.marks) == 499
         async with browser_of(ann.daemon) as browser:
             assert "498 of 500 have signed" in (await browser.get(f"/items/{item}/signed"))[1]

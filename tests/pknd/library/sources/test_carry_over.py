@@ -33,7 +33,7 @@ async def imported(one: Inside, path: Path) -> None:
 
 
 async def only_item(one: Inside) -> tuple[Record, Item]:
-    [summary] = (await one.daemon.library.items.listed(ListFilter())).items
+    [summary] = (await one.daemon.library.items.list_items(ListFilter())).items
     cid = parse_cid(summary.id)
     held = one.env.store.read_now(lambda db: get(db, cid))
     assert held is not None and isinstance(held.record.body, Item)

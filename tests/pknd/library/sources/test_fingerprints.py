@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from pknd.library.contents.fingerprints import Fingerprints, fingerprint
+from pknd.library.contents.fingerprints import FingerprintIndex, fingerprint
 
 TEXT = "the spare key lies under the third flower pot beside our green garden shed since Easter"
 
 
 def test_a_text_is_known_after_any_one_word_changed() -> None:
-    known, words = Fingerprints([(fingerprint(TEXT), "key")]), TEXT.split()
+    known, words = FingerprintIndex([(fingerprint(TEXT), "key")]), TEXT.split()
     for at in range(len(words)):
-        assert known.matching(" ".join([*words[:at], "two others", *words[at + 1 :]])) == ["key"]
-    assert known.matching("the spare key lies with the neighbours now") == []
+        assert known.find_matches(" ".join([*words[:at], "two others", *words[at + 1 :]])) == ["key"]
+    assert known.find_matches("the spare key lies with the neighbours now") == []
 
 
 def test_a_known_phrase_does_not_confirm_the_next_word() -> None:

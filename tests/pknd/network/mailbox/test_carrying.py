@@ -35,7 +35,7 @@ async def test_pages_comments_files_and_signatures_arrive_and_are_confirmed(tmp_
     async with awake(anna) as daemon:
         await publish_file(anna, MIB + 1)
         rota = await page(anna, "# Rota of the week\n\nMonday.\n")
-        await daemon.library.sign_offs.ask(rota, AskRequest(people=("Bruno",)))
+        await daemon.library.sign_offs.ask_to_read(rota, AskRequest(people=("Bruno",)))
         await settle()
         assert rows(anna, "SELECT stage FROM undelivered") == {(3,)}
     async with awake(bruno) as daemon:

@@ -178,7 +178,7 @@ async def work(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook:
     async with month.day(9, anna) as daemon:
         assert await text_of(daemon, handbook) == MERGED and "Moved by a day" in comments(anna)
         assert not rows(anna, "SELECT stage FROM undelivered")
-        await daemon.library.sign_offs.ask(handbook, AskRequest(people=("Bernhard",)))
+        await daemon.library.sign_offs.ask_to_read(handbook, AskRequest(people=("Bernhard",)))
 
 
 async def erase(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook: str) -> None:
@@ -191,7 +191,7 @@ async def erase(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook
         mistakes.append(await page(ben, "# Door\n\n" + os.urandom(LONG_BYTES // 2).hex()))
     assert len(month.large_files() - kept) == 2
     async with month.day(11, anna) as daemon:
-        signers = (await daemon.library.sign_offs.record(handbook, RequestChoice())).signers
+        signers = (await daemon.library.sign_offs.report(handbook, RequestChoice())).signers
         assert [(one.name, one.state) for one in signers] == [("Bernhard", SIGNED)]
         for item in mistakes:
             await daemon.library.items.retract(item, others=True)

@@ -33,7 +33,7 @@ async def take(one: Inside, file: Path) -> dict[str, Any]:
 
 
 async def items(one: Inside) -> dict[str, ItemSummary]:
-    return {item.title: item for item in (await one.daemon.library.items.listed(ListFilter())).items}
+    return {item.title: item for item in (await one.daemon.library.items.list_items(ListFilter())).items}
 
 
 async def publish(one: Inside, text: str, audience: str = "public") -> str:

@@ -77,7 +77,7 @@ async def test_another_team_gets_the_same_wiki(teams, browser, tmp_path):
     first = await library.remarks.comment(zoo, CommentRequest("Or %% hush %% weekly?", quote="daily"))
     await library.remarks.comment(first.id, CommentRequest("No."))
     await library.remarks.comment(first.id, CommentRequest("", mark="resolved"))
-    await library.shelf.pin(zoo, wanted=True)
+    await library.shelf.set_pinned(zoo, enabled=True)
     before = await wiki(teams, "old")
 
     page = (await browser.get("/circle?name=old"))[1]
@@ -189,7 +189,7 @@ async def test_a_colleague_imports_the_export_again_and_undoes_nothing(teams, tm
         assert [
             step async for step in library.items.retract_all(RetractRequest(words="qq4711", circle="old"))
         ]
-        await library.readers.change("Start", ReadersRequest("board", confirmed=True, others=True))
+        await library.audience_changer.change("Start", ReadersRequest("board", confirmed=True, others=True))
         before = await wiki(teams, "old")
         change(out / "Office.md", "", "")
         assert await again() == (0, ["README.md", "a.png"])

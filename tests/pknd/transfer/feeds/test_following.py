@@ -50,7 +50,7 @@ def served(*entries: str, title: str = "Wind", mark: str = "1") -> bytes:
 
 
 async def entries_of(daemon: Daemon) -> dict[str, ItemSummary]:
-    found = await daemon.library.items.listed(ListFilter(limit=200))
+    found = await daemon.library.items.list_items(ListFilter(limit=200))
     return {one.title: one for one in found.items}
 
 
@@ -80,7 +80,7 @@ async def test_entries_are_private_news_that_are_found(tmp_path: Path, site: Sit
 
         # What the user wrote is not hidden behind what sites write.
         mine = await daemon.library.items.publish(PublishRequest(text="A note", audience="private"))
-        listed = await daemon.library.items.listed(ListFilter(mine=True))
+        listed = await daemon.library.items.list_items(ListFilter(mine=True))
         assert [one.id for one in listed.items] == [mine.id]
 
         # A bookmark of an entry's address is an item of its own.
@@ -260,7 +260,7 @@ async def test_a_shared_entry_is_a_bookmark_without_the_text(tmp_path: Path, sit
         with pytest.raises(DomainError, match="private network"):
             await ann.library.remarks.share(found["Entry 2"].item, ShareRequest("trusted"))
         await ann.transfer.feeds.remove("1", entries=False)
-        assert [one.id for one in (await ann.library.items.listed(ListFilter(mine=True))).items] == [
+        assert [one.id for one in (await ann.library.items.list_items(ListFilter(mine=True))).items] == [
             shared.id
         ]
 

@@ -137,7 +137,7 @@ async def test_each_entry_is_one_item(tmp_path: Path, looks: list[str], titles: 
             site.answers = {"/rss": listing(entries)}
             await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
             assert not (await refreshed(daemon)).failed
-        found = await daemon.library.items.listed(ListFilter())
+        found = await daemon.library.items.list_items(ListFilter())
         assert sorted(one.title for one in found.items) == list(titles)
         await daemon.library.items.retract(found.items[0].item)
         assert (await refreshed(daemon)).new == 0

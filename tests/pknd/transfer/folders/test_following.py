@@ -220,7 +220,7 @@ async def test_a_new_note_from_the_same_template_takes_over_no_deleted_one(tmp_p
         (garden.folder / "may.md").unlink()
         write(garden.folder, {"june.md": form.format("Buy a hose.")})
         await garden.rests()
-        items = (await garden.one.daemon.library.items.listed(ListFilter())).items
+        items = (await garden.one.daemon.library.items.list_items(ListFilter())).items
         assert len(items) == 4 and all(one.id == one.item for one in items)
 
 

@@ -201,7 +201,7 @@ async def check(repository: Repository, garden: Garden, friend: Inside) -> int:
     words = await received(friend)
     assert not repository.kept_words(" ".join(words)), story
     ignored, waiting, ordinary = repository.ignored(), await garden.kept(), 0
-    own = (await garden.one.daemon.library.items.listed(ListFilter(audience="private", limit=1000))).items
+    own = (await garden.one.daemon.library.items.list_items(ListFilter(audience="private", limit=1000))).items
     private = set(WORD.findall(" ".join(item.excerpt for item in own)))
     for name, text in repository.files().items():
         if name in ignored or has_conflict_marks(text):

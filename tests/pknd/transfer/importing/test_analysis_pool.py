@@ -12,14 +12,14 @@ from pathlib import Path
 import psutil
 import pytest
 
-from pknd.library.publishing.analysis import Analysed, Wording, analyse_items
+from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 from pknd.transfer.importing import analysis_pool
 from pknd.transfer.importing.analysis_pool import CHARS_FOR_PROCESS, AnalysisPool
 from tests.support.harness import Node, running, wait_for
 
 TEXTS = ("Swifts sleep on the wing, in C# too", "Die Vögel schlafen im Flug", "<p>雨燕 \ud800</p>", "", None)
 ITEMS = [
-    Wording(f"Note {number}", text, None, kind, None, None, "en")
+    AnalysisInput(f"Note {number}", text, None, kind, None, None, "en")
     for number in range(20)
     for text in TEXTS
     for kind in ("text/markdown", "text/html")
@@ -43,11 +43,12 @@ def started(count: int) -> list[psutil.Process]:
     return processes()
 
 
-def comparable(results: Iterable[Analysed]) -> list[object]:
+def comparable(results: Iterable[TextAnalysis]) -> list[object]:
     """Sort the word lists, whose order differs between processes."""
     return [
         one._replace(
-            sketch=one.sketch and replace(one.sketch, words=" ".join(sorted(one.sketch.words.split())))
+            indexed_text=one.indexed_text
+            and replace(one.indexed_text, words=" ".join(sorted(one.indexed_text.words.split())))
         )
         for one in results
     ]

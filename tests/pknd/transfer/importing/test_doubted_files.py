@@ -38,7 +38,7 @@ async def take_back(anna, garden):
     await imported(anna, garden, audience="trusted")
     found = await items(anna)
     await anna.daemon.library.items.retract(found["Diary"][0].id)
-    await anna.daemon.library.readers.change(found["Salary"][0].id, ReadersRequest("private"))
+    await anna.daemon.library.audience_changer.change(found["Salary"][0].id, ReadersRequest("private"))
     await settle()
 
 

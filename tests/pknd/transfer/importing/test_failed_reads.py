@@ -212,9 +212,9 @@ async def test_a_page_gets_no_more_readers_while_its_file_is_locked(tmp_path: Pa
     async with (ann := Inside("Ann", tmp_path)).running() as daemon:
         await imported(ann, folder)
         with failing(folder, "diary.md"), pytest.raises(DomainError, match="It is locked"):
-            await daemon.library.readers.change("diary", ReadersRequest("trusted", confirmed=True))
+            await daemon.library.audience_changer.change("diary", ReadersRequest("trusted", confirmed=True))
         with failing(folder, "kale.md"):
-            await daemon.library.readers.change("Kale", ReadersRequest("private", confirmed=True))
+            await daemon.library.audience_changer.change("Kale", ReadersRequest("private", confirmed=True))
 
 
 async def test_a_picture_waits_in_a_folder_that_is_named_like_one_of_the_system(tmp_path: Path) -> None:

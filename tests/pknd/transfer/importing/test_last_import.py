@@ -39,7 +39,7 @@ async def test_the_last_import_has_its_new_items_and_no_others(tmp_path: Path) -
         await imported(ann, notes)
         (notes / "leek.md").write_text("# leek\n\nA new version.\n")
         await imported(ann, notes, more)
-        ids = {one.title: one.id for one in (await daemon.library.items.listed(ListFilter())).items}
+        ids = {one.title: one.id for one in (await daemon.library.items.list_items(ListFilter())).items}
         # An import that brings nothing new takes nobody's place.
         await imported(ann, notes, more)
         last = ann.env.store.read_now(last_import)
@@ -78,7 +78,7 @@ async def test_the_name_of_a_retracted_file_is_in_no_file_of_the_home(tmp_path: 
     async with ann.running() as daemon:
         await imported(ann, note)
         await imported(ann, folder)
-        for one in (await daemon.library.items.listed(ListFilter())).items:
+        for one in (await daemon.library.items.list_items(ListFilter())).items:
             await daemon.library.items.retract(one.id)
         assert await ann.env.store.erase_traces()
         assert not any(files_with(ann.folder, word) for word in (b"zanzibarine", b"quokkaland"))

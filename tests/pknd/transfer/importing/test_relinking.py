@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.library.links.file_names import FileNameIndex
-from pknd.library.publishing.analysis import Analysed
+from pknd.library.publishing.analysis import TextAnalysis
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.sources.planning import AudienceRules
 from pknd.storage.store.records.lookup import get
@@ -45,14 +45,14 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
     folder.mkdir()
     for pair in ("good", "bad"):
         (folder / f"{pair}.md").write_text(f"# {pair}\n\nsee [it](later.md)", encoding="utf-8")
-    make = Publisher.make
+    make = Publisher.sign_analysed
 
-    def refusing(self: Publisher, draft: UnsignedVersion, analysed: Analysed) -> SignedDraft:
+    def refusing(self: Publisher, draft: UnsignedVersion, analysed: TextAnalysis) -> SignedDraft:
         if draft.item is not None and draft.parsed.title.startswith("bad"):
             raise DomainError("not-captured", "this cannot be published")
         return make(self, draft, analysed)
 
-    monkeypatch.setattr(Publisher, "make", refusing)
+    monkeypatch.setattr(Publisher, "sign_analysed", refusing)
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
         await import_folder(ann.folder, folder)
@@ -62,7 +62,7 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
         [note] = done["notes"]
         assert Path(note["path"]).name.startswith("bad") and "cannot be published" in note["note"]
         links = {}
-        for summary in (await daemon.library.items.listed(ListFilter())).items:
+        for summary in (await daemon.library.items.list_items(ListFilter())).items:
             cid = parse_cid(summary.id)
             held = ann.env.store.read_now(partial(get, cid=cid))
             assert held is not None and isinstance(held.record.body, Item)

@@ -15,7 +15,7 @@ from typing import IO
 
 from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.values import value_class
-from pknd.library.publishing.uploads import name_on_disk
+from pknd.library.publishing.uploads import safe_file_name
 
 _MAX_BYTES = 4 * MAX_COPIED_BYTES
 """Four full forms. Beyond that the oldest files go, and their form asks for them again."""
@@ -51,7 +51,7 @@ class PendingFiles:
             # The system may have swept the folder of a daemon that runs for weeks.
             if self._folder is None or not Path(self._folder.name).is_dir():
                 self._folder = TemporaryDirectory(prefix="pkn-upload-", ignore_cleanup_errors=True)
-            path = Path(self._folder.name, key, name_on_disk(name))
+            path = Path(self._folder.name, key, safe_file_name(name))
             path.parent.mkdir()
             with path.open("wb") as target:
                 copyfileobj(content, target)

@@ -25,7 +25,7 @@ from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.trees import SIDEBAR_ROWS, Root, TreeView
 from pknd.faces.web.face import COOKIE, FACE, REVISION, SHOWN, STAMP, Face
 from pknd.faces.web.news.inbox import is_read
-from pknd.library.reading.collections import Level
+from pknd.library.reading.collections import FolderListing
 from pknd.storage.store.records.trees import Child, Folder, Used
 
 _MARK = b"<!--sidebar-->"
@@ -77,13 +77,13 @@ class Trees:
     """The open levels of all trees, for the template."""
 
     def __init__(
-        self, levels: Mapping[_Place, Level], tree: TreeView | None = None, item: Row | None = None
+        self, levels: Mapping[_Place, FolderListing], tree: TreeView | None = None, item: Row | None = None
     ) -> None:
         self._levels, self._tree = levels, tree
         self._item = item if item is not None and item.is_current else None
 
     def rendered(
-        self, root: Root, level: Level, entry: Callable[..., str], contents: Callable[..., str]
+        self, root: Root, level: FolderListing, entry: Callable[..., str], contents: Callable[..., str]
     ) -> Markup:
         """Join a level's rows from two macros. A loop in the template took half of the sidebar's time."""
         rows = (
@@ -94,13 +94,13 @@ class Trees:
         )
         return Markup("".join(rows))  # noqa: S704 - the macros escape
 
-    def level_of(self, root: Root, path: str) -> Level | None:
+    def level_of(self, root: Root, path: str) -> FolderListing | None:
         return self._levels.get((root, path))
 
-    def has_more(self, level: Level) -> bool:
+    def has_more(self, level: FolderListing) -> bool:
         return level.has_more or len(level.children) > SIDEBAR_ROWS
 
-    def rows_of(self, root: Root, level: Level) -> Iterator[Row]:
+    def rows_of(self, root: Root, level: FolderListing) -> Iterator[Row]:
         """Yield a level's first rows. The way to the current view is among them, however late it comes."""
         current = self._current(root, level.path)
         for child in level.children[:SIDEBAR_ROWS]:
@@ -134,7 +134,7 @@ def routes() -> list[web.RouteDef]:
 @web.middleware
 async def with_sidebar(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Fill in the sidebar after the handler, so that only whole views pay for it."""
-    request[STAMP] = request.app[FACE].library.collections.stamp()
+    request[STAMP] = request.app[FACE].library.collections.change_count()
     request[REVISION] = request.app[FACE].revision()
     response = await handler(request)
     body = response.body if isinstance(response, web.Response) and SHOWN in request else None
@@ -150,7 +150,7 @@ async def _first(request: web.Request) -> str:
     if tree is not None and is_read(request):
         _open_in(request).branch = [(tree.root, one.path) for one in tree.levels]
     if (read := context.get(_READ.get(template, ""))) is not None and is_read(request):
-        await request.app[FACE].library.shelf.note_view(read.item)
+        await request.app[FACE].library.shelf.record_view(read.item)
     item = context.get("item")
     if item is not None:
         is_listed = not (item.attached_to or item.trashed)
@@ -159,7 +159,7 @@ async def _first(request: web.Request) -> str:
 
 
 async def _again(request: web.Request) -> web.StreamResponse:
-    """Render the sidebar of an open view, if any tree has changed since `stamp`."""
+    """Render the sidebar of an open view, if any tree has changed since `change_count`."""
     face, query, tree, item = request.app[FACE], request.query, None, None
     if query.get("stamp") == str(request[STAMP]):
         return web.Response(status=204)
@@ -170,7 +170,9 @@ async def _again(request: web.Request) -> web.StreamResponse:
         if "item" in query:
             item = Row(query["item"], "", "", "", TOP, False)
             branch = await collections.branch_of(item.key, limit=SIDEBAR_ROWS)
-            for one in await face.library.shelf.shown([parse_cid(item.key)] if "listed" in query else []):
+            for one in await face.library.shelf.describe_items(
+                [parse_cid(item.key)] if "listed" in query else []
+            ):
                 item = Row(one.id, one.title or "Untitled", one.kind, f"/items/{one.id}", TOP, True)
         elif "path" in query:
             wanted = TreeRequest(query.get("circle"), query.get("author"), query["path"], limit=SIDEBAR_ROWS)
@@ -182,7 +184,7 @@ async def _again(request: web.Request) -> web.StreamResponse:
 
 async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
-        return str(request.app[FACE].library.collections.stamp())
+        return str(request.app[FACE].library.collections.change_count())
 
     return await send_changes(request, current)
 
@@ -198,7 +200,7 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
     try:
         if any(face.social.people.view.colleagues.values()):
             copies = await face.network.deliveries.stage_in_teams()
-        used = await face.library.collections.used()
+        used = await face.library.collections.used_lists()
         favourites = await face.library.shelf.favourites()
         levels |= await _levels(request, [one for one in {*branch, *opened.expanded} if one not in levels])
     except Exception as error:
@@ -244,9 +246,9 @@ async def _toggle_folder(request: web.Request) -> web.StreamResponse:
     return request.app[FACE].render(request, "collection/rows.html", trees=Trees(levels), place=place)
 
 
-async def _levels(request: web.Request, places: list[_Place]) -> dict[_Place, Level]:
+async def _levels(request: web.Request, places: list[_Place]) -> dict[_Place, FolderListing]:
     wanted = [TreeRequest(root.circle, root.author, path, limit=SIDEBAR_ROWS) for root, path in places]
-    found = await request.app[FACE].library.collections.levels(wanted) if wanted else []
+    found = await request.app[FACE].library.collections.list_folders(wanted) if wanted else []
     return {place: level for place, level in zip(places, found, strict=True) if level is not None}
 
 

@@ -103,7 +103,7 @@ async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
         return typed
     found = TOP
     for name in names_in(path):
-        [level] = await collections.levels([TreeRequest(circle, folder=found, limit=_MAX_SIBLINGS)])
+        [level] = await collections.list_folders([TreeRequest(circle, folder=found, limit=_MAX_SIBLINGS)])
         below = [one for one in level.children if isinstance(one, Folder)] if level else []
         found = posixpath.join(found, name)
         if all(one.path != found for one in below):

@@ -39,7 +39,7 @@ async def _templates(request: web.Request) -> web.StreamResponse:
 async def _open(request: web.Request) -> web.StreamResponse:
     """Open the editor with an item's text. With `to` it is a template, which goes into `folder` there."""
     face, query = request.app[FACE], request.query
-    origin = await face.library.templates.origin(request.match_info["item"])
+    origin = await face.library.templates.fetch_template(request.match_info["item"])
     context = await _context(face, origin)
     values = BLANK | {"text": origin.text or "", "to": context["offered"][0]}
     values["origin"] = await start_of(face, origin) if origin.in_circle else ""
@@ -48,7 +48,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
     wanted = FromTemplateRequest(None, team, query.get("folder"))
     if "to" not in query:
         wanted = FromTemplateRequest(f"Copy of {origin.title}", team, origin.folder)
-    if circles and (draft := await face.library.templates.draft(origin, wanted)):
+    if circles and (draft := await face.library.templates.draft_page(origin, wanted)):
         # It is the team's new page. A cutting would be offered as a change to its origin.
         values |= {
             "title": draft.title or "",

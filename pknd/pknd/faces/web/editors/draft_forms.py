@@ -16,7 +16,7 @@ from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.differences import Place, places
-from pknd.library.drafts.service import Form, Outcome
+from pknd.library.drafts.service import DraftForm, RebasedDraft
 from pknd.storage.store.private_drafts import Base, Cause, PrivateDraft, base_text, read_base
 
 NEW = "new"
@@ -47,7 +47,7 @@ def typed_tags(typed: str) -> tuple[str, ...]:
     return tuple(tag for part in typed.split(",") if (tag := part.strip().lstrip("#")))
 
 
-def form_of(face: Face, values: Mapping[str, str]) -> Form:
+def form_of(face: Face, values: Mapping[str, str]) -> DraftForm:
     """Read the draft in a form. A tab of an earlier release sends neither stamp nor start."""
     fresh, base, versions = face.random_bytes(8).hex(), None, tuple[Cid, ...]()
     with suppress(ValueError, RecursionError):
@@ -68,7 +68,7 @@ def form_of(face: Face, values: Mapping[str, str]) -> Form:
         fields={name: values[name] for name in _FIELDS if values[name]},
         stamp=values["stamp"] if _STAMP.fullmatch(values["stamp"]) else f"{fresh}.0",
     )
-    return Form(draft, versions, values["seen"])
+    return DraftForm(draft, versions, values["seen"])
 
 
 def values_in(draft: PrivateDraft) -> dict[str, str]:
@@ -84,7 +84,7 @@ async def start_of(face: Face, item: ItemDetail) -> str:
     """Describe the shown text of an item for a hidden field."""
     content = DraftContent(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
-    return base_text(await face.library.drafts.base_of(parse_cid(item.item), versions, content))
+    return base_text(await face.library.drafts.build_base(parse_cid(item.item), versions, content))
 
 
 async def opened(
@@ -98,7 +98,7 @@ async def opened(
     drafts, fresh = face.library.drafts, face.random_bytes(8).hex()
     place = place or str(request.rel_url.without_query_params("draft"))
     values = {**values, "draft": fresh, "stamp": f"{fresh}.0", "place": place}
-    found = await drafts.of(parse_cid(item.item) if item else None)
+    found = await drafts.list_for_editor(parse_cid(item.item) if item else None)
     if item is not None:
         values |= {"start": await start_of(face, item), "in_team": "yes" if item.in_circle else ""}
 
@@ -123,7 +123,7 @@ async def opened(
         "is_behind": is_behind,
         "happened": happened(draft.cause),
         "changes": await changes_in(shape) if item else (),
-        "stored_files": await drafts.files(draft.id),
+        "stored_files": await drafts.list_files(draft.id),
     }
 
 
@@ -131,15 +131,15 @@ async def changes_in(draft: Draft) -> list[Place]:
     return await asyncio.to_thread(lambda: list(places(draft.diff)))
 
 
-async def after_its_page(face: Face, outcome: Outcome) -> tuple[str, list[str]]:
+async def after_its_page(face: Face, outcome: RebasedDraft) -> tuple[str, list[str]]:
     """End a draft whose page is gone. Return where its writer goes, and what she is told there."""
     if outcome.page is None:
         raise TypeError("only the draft of an item can lose its page")
-    async with face.library.drafts.turn:
+    async with face.library.drafts.lock:
         note = await face.library.drafts.keep_own_words(outcome, outcome.page.state.item)
     fates = {"moved": "was moved to a place that you cannot read", "erased": "was erased"}
     said = f"The page {fates.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
     kept = " Your own words are in this private note." if note else ""
-    if rest := await face.library.drafts.rest_of(outcome.draft):
+    if rest := await face.library.drafts.find_leftover(outcome.draft):
         kept += f" Your {'files are' if rest.cause is Cause.FILES else 'text is'} under Drafts."
     return f"/items/{cid_text(note)}" if note else "/drafts", [f"{said} Nothing was published.{kept}"]

@@ -22,8 +22,8 @@ from pknd.faces.web.editors.preview import preview_of
 from pknd.faces.web.face import FACE, Face, field, own_address
 from pknd.faces.web.pages.differences import places
 from pknd.formats.html.compared import compared
-from pknd.library.drafts.listing import difference
-from pknd.library.drafts.rebasing import Fate
+from pknd.library.drafts.listing import diff_from_published
+from pknd.library.drafts.rebasing import RebaseStatus
 from pknd.storage.store.private_drafts import DraftFile, base_text
 
 
@@ -39,7 +39,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _list(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    found = (await face.library.drafts.listed()).drafts
+    found = (await face.library.drafts.list_all()).drafts
     drafts = [(one, happened(one.cause), await _formatted(face, one)) for one in found]
     return face.render(request, "drafts.html", drafts=drafts)
 
@@ -57,7 +57,7 @@ async def _formatted(face: Face, draft: Draft) -> Markup | None:
         return Markup(re.sub(r'="/pending/([^/"]+)[^"]*"', stored, shown.text))  # noqa: S704 - a clean text
 
     after = await render(draft.text or "")
-    for one, _ in await face.library.drafts.of(parse_cid(draft.item)) if draft.item else ():
+    for one, _ in await face.library.drafts.list_for_editor(parse_cid(draft.item)) if draft.item else ():
         if one.id == draft.id and one.base and one.base.content:
             return await asyncio.to_thread(compared, await render(one.base.content.text), after)
     return after
@@ -65,7 +65,9 @@ async def _formatted(face: Face, draft: Draft) -> Markup | None:
 
 async def _file(request: web.Request) -> web.StreamResponse:
     name = request.query.get("name", "")
-    if (data := await request.app[FACE].library.drafts.file(request.query.get("draft", ""), name)) is None:
+    if (
+        data := await request.app[FACE].library.drafts.read_file(request.query.get("draft", ""), name)
+    ) is None:
         raise web.HTTPNotFound
     headers = {"Content-Disposition": "attachment", "Content-Security-Policy": "default-src 'none'; sandbox"}
     return web.Response(body=data, content_type=media_type_for(name), headers=headers)
@@ -79,7 +81,7 @@ async def _save(request: web.Request) -> web.StreamResponse:
 
 
 async def _saved(request: web.Request) -> dict[str, object]:
-    """Store a tab's draft, or with `check` only look at its page.
+    """Store a tab's draft, or with `rebase_form` only look at its page.
 
     An `outdated` tab stops the typing, sends its text once more as `last`, and is told its next `address`.
     """
@@ -92,7 +94,7 @@ async def _saved(request: web.Request) -> dict[str, object]:
     if (time := values.get("time", "")[:16]).isdecimal():
         form = replace(form, draft=replace(form.draft, time=min(int(time), face.now())))
     if "check" in values:
-        outcome = await drafts.check(form)
+        outcome = await drafts.rebase_form(form)
     else:
         names, chosen = (list(map(str, sheet.fields.getall(one, []))) for one in ("names", "chosen"))
         files = {
@@ -101,20 +103,24 @@ async def _saved(request: web.Request) -> dict[str, object]:
             if isinstance(one, web.FileField)
         }
         outcome = await drafts.save(form, names, files)
-    draft, is_outdated = outcome.draft, outcome.fate in (Fate.MERGED, Fate.ENDED)
-    start = "" if outcome.start is None or outcome.start == form.draft.base else base_text(outcome.start)
+    draft, is_outdated = outcome.draft, outcome.status in (RebaseStatus.MERGED, RebaseStatus.ENDED)
+    start = (
+        ""
+        if outcome.original_base is None or outcome.original_base == form.draft.base
+        else base_text(outcome.original_base)
+    )
     reply: dict[str, object] = {"id": draft.id, "start": start, "outdated": is_outdated}
     reply |= {
-        "waits": outcome.fate is Fate.WAITS,
-        "files": [one.name for one in await drafts.files(draft.id)],
+        "waits": outcome.status is RebaseStatus.WAITS,
+        "files": [one.name for one in await drafts.list_files(draft.id)],
     }
     if is_outdated and "last" in values:
-        if outcome.fate is Fate.ENDED:
+        if outcome.status is RebaseStatus.ENDED:
             address, said = await after_its_page(face, outcome)
         else:
             editor = "suggest" if draft.place == "suggest" else "edit"
             place = f"/items/{cid_text(draft.base.item)}/{editor}" if draft.base else "/write"
-            address, said = f"{place}?draft={draft.id}", [happened(draft.cause)] * outcome.is_spent
+            address, said = f"{place}?draft={draft.id}", [happened(draft.cause)] * outcome.is_redundant
         if values["last"] == "tab":
             face.saved(request, address, said)
         reply["address"] = address
@@ -144,5 +150,5 @@ async def _difference(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     texts = field(fields, "before"), field(fields, "after")
-    changes = await asyncio.to_thread(lambda: list(places(difference(*texts))))
+    changes = await asyncio.to_thread(lambda: list(places(diff_from_published(*texts))))
     return web.json_response(face.text(request, "editor/changes.html", changes=changes))

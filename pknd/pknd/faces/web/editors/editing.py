@@ -31,11 +31,11 @@ from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.html.tasks import ticked
-from pknd.library.contents.hidden_comments import with_comments_of
-from pknd.library.drafts.rebasing import Fate
-from pknd.library.drafts.service import Outcome
-from pknd.library.live.point import point_of
-from pknd.library.versions.editors import refusal
+from pknd.library.contents.hidden_comments import copy_hidden_comments
+from pknd.library.drafts.rebasing import RebaseStatus
+from pknd.library.drafts.service import RebasedDraft
+from pknd.library.live.point import draft_point_of
+from pknd.library.versions.editors import not_editable_error
 
 _FETCH_SECONDS = 10.0
 _CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MAX_WORDINGS)}}
@@ -64,10 +64,10 @@ async def editable(face: Face, ref: str) -> ItemDetail:
 async def _open(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     item = await editable(face, request.match_info["item"])
-    if item.reader or (item.editing == BY_SUGGESTION and item.item in face.library.drafts.items):
+    if item.reader or (item.editing == BY_SUGGESTION and item.item in face.library.drafts.drafted_items):
         return go_to(str(request.rel_url.with_path(f"/items/{item.item}/suggest", keep_query=True)))
     if item.editing == BY_SUGGESTION:
-        raise refusal(item.kind, item.item, in_circle=item.in_circle)
+        raise not_editable_error(item.kind, item.item, in_circle=item.in_circle)
     current, place, origin = item, "edit", ""
     if item.id not in item.heads:
         # The old text takes the place of the current one.
@@ -92,7 +92,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
 
     async def publish(sheet: Sheet) -> tuple[str, Sequence[str]]:
         await check_outcome(face, item, outcome)
-        draft, point, live = outcome.draft, point_of(sheet.form.draft), face.library.live
+        draft, point, live = outcome.draft, draft_point_of(sheet.form.draft), face.library.live
         if point.key and sheet.values["head"]:
             try:
                 change = await change_in(sheet, item)
@@ -101,11 +101,11 @@ async def _edit(request: web.Request) -> web.StreamResponse:
                 if error.code != ErrorCode.NO_SUCH_ITEM:
                     raise
         sheet.take(draft)
-        if outcome.is_spent and point.clock and not sheet.files:
+        if outcome.is_redundant and point.clock and not sheet.files:
             return f"/items/{item.item}", ()
-        change, point = await change_in(sheet, item), point_of(draft)
-        if point.has_company and draft.base is not None:
-            return _left(await live.publish_apart(ref, draft.base, point, change))
+        change, point = await change_in(sheet, item), draft_point_of(draft)
+        if point.has_cowriters and draft.base is not None:
+            return _left(await live.publish_detached(ref, draft.base, point, change))
         return _left(await face.library.items.edit(ref, change))
 
     context = await _edit_context(face, item)
@@ -118,22 +118,24 @@ def _left(published: Published) -> tuple[str, Sequence[str]]:
     return f"/items/{published.item}", published.warnings
 
 
-async def edited_in(request: web.Request) -> tuple[str, ItemDetail, Outcome] | web.StreamResponse:
+async def edited_in(request: web.Request) -> tuple[str, ItemDetail, RebasedDraft] | web.StreamResponse:
     """Find the item that a sent form changes by now, with its reference. Answer the form if it is gone."""
     face, ref = request.app[FACE], request.match_info["item"]
     sheet, drafts = Sheet(face, await face.form(request)), face.library.drafts
-    outcome = await drafts.check(sheet.form)
+    outcome = await drafts.rebase_form(sheet.form)
     if sheet.values["in_team"] or (outcome.page and outcome.page.state.ended):
-        outcome = await drafts.settled(sheet.form) if outcome.fate is Fate.WAITS else outcome
-        if outcome.fate is Fate.ENDED:
+        outcome = (
+            await drafts.rebase_when_ready(sheet.form) if outcome.status is RebaseStatus.WAITS else outcome
+        )
+        if outcome.status is RebaseStatus.ENDED:
             return leave(request, *await after_its_page(face, outcome))
-        if outcome.fate is Fate.WAITS and outcome.page and outcome.page.is_gone:
+        if outcome.status is RebaseStatus.WAITS and outcome.page and outcome.page.is_gone:
             await sheet.receive_files()
             await sheet.keep()
             return leave(
                 request, "/drafts", ["Nothing was published, since the page's new text has not arrived."]
             )
-    if outcome.fate is Fate.MERGED and outcome.draft.base is not None:
+    if outcome.status is RebaseStatus.MERGED and outcome.draft.base is not None:
         ref = cid_text(outcome.draft.base.item)
     try:
         return ref, await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS), outcome
@@ -143,10 +145,10 @@ async def edited_in(request: web.Request) -> tuple[str, ItemDetail, Outcome] | w
         return await as_new(request, "It is no longer here. You can keep your text as a new one.")
 
 
-async def check_outcome(face: Face, item: ItemDetail, outcome: Outcome) -> None:
+async def check_outcome(face: Face, item: ItemDetail, outcome: RebasedDraft) -> None:
     """Refuse a form whose writer must first see its new readers, or its merge with the surviving text."""
-    draft, start = outcome.draft, outcome.start
-    if outcome.fate is not Fate.MERGED or start is None:
+    draft, start = outcome.draft, outcome.original_base
+    if outcome.status is not RebaseStatus.MERGED or start is None:
         return
     if cid_text(start.item) != item.item:
         advice = await face.readers(item, await face.speakers())
@@ -192,7 +194,7 @@ async def _edit_context(face: Face, item: ItemDetail) -> dict[str, Any]:
     context = await context_of(face, item)
     # An earlier version replaces the text, so it cannot be a part of the shared draft.
     may_share = context["has_visual"] and item.in_circle and item.id in item.heads
-    return context | {"is_shared": may_share and await face.library.live.is_shared(item.item)}
+    return context | {"is_shared": may_share and await face.library.live.can_edit_live(item.item)}
 
 
 def may_tick(item: ItemDetail) -> bool:
@@ -233,7 +235,7 @@ async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
         text = resolve_conflict(shared.text or "", name, _CHOICES[kept])
         if text is None or item.text == shared.text:
             return text
-        return with_comments_of(item.text or "", text, item.media_type)
+        return copy_hidden_comments(item.text or "", text, item.media_type)
 
     return await _rewrite(face, ref, "place", chosen)
 

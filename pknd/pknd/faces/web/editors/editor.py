@@ -21,8 +21,8 @@ from pknd.faces.web.common.words import listed
 from pknd.faces.web.editors.draft_forms import STORED, form_of, happened, values_in
 from pknd.faces.web.editors.preview import preview_of
 from pknd.faces.web.face import FACE, Face, field
-from pknd.library.drafts.rebasing import Fate
-from pknd.library.publishing.uploads import embedded, hidden_names, with_ids
+from pknd.library.drafts.rebasing import RebaseStatus
+from pknd.library.publishing.uploads import embed_markdown, hidden_names, replace_names_with_ids
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.private_drafts import DraftFile, PrivateDraft
 
@@ -70,14 +70,14 @@ class Sheet:
         }
         outcome = await self._face.library.drafts.save(self.form, [one.name for one in files], files)
         self.values |= {"draft": outcome.draft.id, "seen": outcome.draft.stamp}
-        if outcome.fate is Fate.MERGED:
+        if outcome.status is RebaseStatus.MERGED:
             self.take(outcome.draft)
 
     async def receive_files(self) -> None:
         """Gather the files that waited, those of the draft, and the new ones."""
         kept = (str(one).partition("/") for one in self.fields.getall("kept", []))
         drafts, draft = self._face.library.drafts, self.values["draft"]
-        stored = {name: await drafts.file(draft, name) for key, _, name in kept if key == STORED}
+        stored = {name: await drafts.read_file(draft, name) for key, _, name in kept if key == STORED}
         await asyncio.to_thread(self._receive_files, stored)
 
     def _receive_files(self, stored: Mapping[str, bytes | None]) -> None:
@@ -116,12 +116,12 @@ class Sheet:
                 audience=PRIVATE if file.name in hidden else audience,
                 widen=bool(self.values["widen"]),
             )
-            self._uploads.append(await self._face.library.items.attaching.upload(wanted, ref))
+            self._uploads.append(await self._face.library.items.attaching.prepare_upload(wanted, ref))
             items[file.name] = self._uploads[-1].item
-        text = await asyncio.to_thread(with_ids, self.text, items)
+        text = await asyncio.to_thread(replace_names_with_ids, self.text, items)
         for name, item in items.items():
             if item not in text:
-                text = f"{text.rstrip()}\n\n{embedded(name, item)}\n".lstrip("\n")
+                text = f"{text.rstrip()}\n\n{embed_markdown(name, item)}\n".lstrip("\n")
         return text
 
     async def publish_files(self) -> list[str]:
@@ -175,21 +175,21 @@ async def submitted(
 
 async def _published(request: web.Request, sheet: Sheet, save: Save) -> web.StreamResponse:
     drafts = request.app[FACE].library.drafts
-    outcome = await drafts.check(sheet.form)
-    if outcome.fate is Fate.WAITS:
+    outcome = await drafts.rebase_form(sheet.form)
+    if outcome.status is RebaseStatus.WAITS:
         raise DomainError(ErrorCode.CONFLICT, _ARRIVING)
-    if outcome.fate is Fate.MERGED:
+    if outcome.status is RebaseStatus.MERGED:
         sheet.take(outcome.draft)
         if outcome.draft.base is None:
             raise DomainError(
                 ErrorCode.CONFLICT, f"Nothing is published yet. {happened(outcome.draft.cause)}"
             )
     address, warnings = await save(sheet)
-    if outcome.fate is Fate.MERGED:
+    if outcome.status is RebaseStatus.MERGED:
         warnings = (happened(outcome.draft.cause), *warnings)
     try:
         warnings = (*warnings, *await sheet.publish_files())
-        await drafts.end(outcome)
+        await drafts.delete(outcome)
     except (DomainError, OSError) as error:
         # A form that came back would publish the text twice.
         problem = explained(error, request).message

@@ -14,7 +14,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field
 from pknd.faces.web.pages.linked_texts import CommentLinks
 from pknd.faces.web.pages.threads import Said, Threads, threads
-from pknd.library.remarks.quotes import in_record
+from pknd.library.remarks.quotes import to_record_quote
 
 
 def routes() -> list[web.RouteDef]:
@@ -68,7 +68,7 @@ async def _passages(request: web.Request) -> web.StreamResponse:
 
     def find() -> dict[str, Span]:
         text = QuotableText(field(fields, "words"))
-        spans = {name: text.find(in_record(quotes[name])) for name in wanted & quotes.keys()}
+        spans = {name: text.find(to_record_quote(quotes[name])) for name in wanted & quotes.keys()}
         return {name: text.to_compact_span(span) for name, span in spans.items() if span}
 
     return web.json_response(await asyncio.to_thread(find))
@@ -80,7 +80,7 @@ async def _quotable(request: web.Request) -> web.StreamResponse:
     fields, item = await face.form(request), await _item(request)
     quote, before, after = (field(fields, name) for name in ("quote", "before", "after"))
     try:
-        await face.library.remarks.quotes.take(
+        await face.library.remarks.quotes.build_quote(
             item.shown, CommentRequest("", quote=quote, before=before, after=after)
         )
     except DomainError as error:

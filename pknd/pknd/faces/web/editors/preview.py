@@ -22,8 +22,8 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.diagrams import DRAWN
 from pknd.formats.html.texts import Find
-from pknd.library.links.embeds import Text, assembled
-from pknd.library.links.resolved import EMBEDDED, PICTURES, Links
+from pknd.library.links.embeds import RenderedText, assemble_html
+from pknd.library.links.resolved import IMG_TAG, PICTURE_TYPES, Links
 from pknd.library.links.titles import name_in_link
 
 _CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
@@ -52,28 +52,28 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if is_named else text
     markup = await face.renderer.text(marked, media_type, values.get("title", ""))
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
-    draft = await face.library.items.links.draft(text, to=to, folder=folder, item=ref or "")
+    draft = await face.library.items.links.resolve_draft(text, to=to, folder=folder, item=ref or "")
     links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
     warnings: list[str] = []
-    warnings += await face.library.items.mentions.warnings(text, values.get("to", ""), item=ref or "")
+    warnings += await face.library.items.mentions.check_unsaved(text, values.get("to", ""), item=ref or "")
     pending = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
     pending |= {file.name: file.key for file in files}
 
     def find(href: str) -> str | None:
         key = pending.get(unquote(href.strip("[]").partition("|")[0]))
-        return links.find(href) if key is None else f"/pending/{key}"
+        return links.find_url(href) if key is None else f"/pending/{key}"
 
     def clean_part(part: str, its: Links) -> str:
         return clean(part, its, find if its is links else None)
 
     warnings += await asyncio.to_thread(_of_missing_pictures, markup, links, find)
-    shown = await with_embeds(face, Text(item.item if item else "", "", markup, links), to)
-    return Preview(await asyncio.to_thread(assembled, shown, clean_part), [*draft.warnings, *warnings])
+    shown = await with_embeds(face, RenderedText(item.item if item else "", "", markup, links), to)
+    return Preview(await asyncio.to_thread(assemble_html, shown, clean_part), [*draft.warnings, *warnings])
 
 
 def _of_missing_pictures(markup: str, links: Links, find: Find) -> list[str]:
     """Warn of pictures that the text names, and that are neither attached nor in the collection."""
-    sources = (unescape(one[1]) for one in EMBEDDED.finditer(links.in_place(markup)))
+    sources = (unescape(one[1]) for one in IMG_TAG.finditer(links.rewrite_html(markup)))
     missing = (one for one in sources if not one.startswith(DRAWN) and name_in_link(one) and not find(one))
     names = [f'"{unquote(one.strip("[]").partition("|")[0])}"' for one in dict.fromkeys(missing)]
     return [f"readers will not see {few(names)}; attach the file, or correct its path"] if names else []
@@ -96,7 +96,7 @@ async def _preview(request: web.Request) -> web.StreamResponse:
 async def _pending(request: web.Request) -> web.StreamResponse:
     """Send a picture that waits for its form."""
     file = request.app[FACE].pending.get(request.match_info["key"])
-    if file is None or (media_type := media_type_for(file.path.name) or "") not in PICTURES:
+    if file is None or (media_type := media_type_for(file.path.name) or "") not in PICTURE_TYPES:
         raise web.HTTPNotFound
     policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
     return web.FileResponse(

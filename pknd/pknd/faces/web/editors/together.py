@@ -20,7 +20,7 @@ from pknd.faces.web.common.signs import hue
 from pknd.faces.web.editors.editor import Sheet
 from pknd.faces.web.face import FACE, field
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.library.contents.hidden_comments import with_comments_of
+from pknd.library.contents.hidden_comments import copy_hidden_comments
 from pknd.library.live.tab import Tab
 from pknd.storage.store.changes import Topic
 
@@ -88,7 +88,7 @@ async def _writers(request: web.Request) -> web.StreamResponse:
     changed = face.changes.wakeup(Topic.WRITING)
     item = request.match_info["item"]
     try:
-        face.library.live.writing(item)
+        face.library.live.current_writers(item)
     except ValueError:
         raise web.HTTPNotFound from None
     socket = await _opened(request)
@@ -96,7 +96,7 @@ async def _writers(request: web.Request) -> web.StreamResponse:
     async def tell() -> None:
         sent = None
         while True:
-            if (writers := face.library.live.writing(item)) != sent:
+            if (writers := face.library.live.current_writers(item)) != sent:
                 await socket.send_json([{"name": w.name, "own": w.own, "hue": hue(w.id)} for w in writers])
                 sent = writers
             await changed.wait()
@@ -114,7 +114,9 @@ async def _attend(request: web.Request) -> web.StreamResponse:
             hello = await asyncio.wait_for(_message(socket), _HELLO_SECONDS)
             face.check_token(request, hello.get("token"))
             name, resumes = str(hello.get("tab")), hello.get("resumes") is True
-            async with face.library.live.attend(request.match_info["item"], name, resumes=resumes) as tab:
+            async with face.library.live.open_tab(
+                request.match_info["item"], name, is_reconnecting=resumes
+            ) as tab:
                 await _until_one_ends(_tell(socket, tab), _listen(socket, tab))
         except DomainError as error:
             await socket.send_json({"type": "ended", "reason": "refused", "message": error.message})
@@ -135,15 +137,15 @@ async def _listen(socket: web.WebSocketResponse, tab: Tab) -> None:
     while True:
         match await _message(socket):
             case {"type": "offer", "head": str(head), "batches": list(batches)}:
-                tab.offer(head, batches)
+                tab.submit_edits(head, batches)
             case {"type": "point", "cursor": str(cursor)}:
-                tab.point(cursor)
+                tab.move_cursor(cursor)
             case {"type": "join", "key": str(key), "head": str(head), "steps": str(steps)}:
-                tab.join(key, head, steps)
+                tab.merge_earlier_draft(key, head, steps)
             case {"type": "forget", "key": str(key)}:
                 # The tab leaves right after Discard. A draft in which others write stays.
                 with suppress(DomainError):
-                    await asyncio.shield(tab.forget(key))
+                    await asyncio.shield(tab.discard_draft(key))
             case _:
                 raise DomainError(ErrorCode.BAD_REQUEST, "this editor is too old", "open the page again")
 
@@ -177,7 +179,7 @@ def _merged(since: str | None, mine: str, theirs: str) -> str:
         text = theirs if own == base else merge_texts(base, theirs, own, ("", "")).text
     except TooDifferent:
         text = f"{theirs.rstrip()}\n\n{own}"
-    return with_comments_of(mine, text, MARKDOWN)
+    return copy_hidden_comments(mine, text, MARKDOWN)
 
 
 async def _share_file(request: web.Request) -> web.StreamResponse:
@@ -186,12 +188,12 @@ async def _share_file(request: web.Request) -> web.StreamResponse:
     sheet = Sheet(face, await face.form(request))
     try:
         item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-        if not await face.library.live.is_shared(item.item):
+        if not await face.library.live.can_edit_live(item.item):
             raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
         await sheet.receive_files()
         await sheet.attach(item)
         for file in sheet.items.values():
-            await face.library.drafts.note_early_file(parse_cid(file), parse_cid(item.item))
+            await face.library.drafts.record_early_file(parse_cid(file), parse_cid(item.item))
         await sheet.publish_files()
     except (DomainError, OSError) as error:
         await asyncio.to_thread(face.pending.remove, sheet.files)

@@ -52,7 +52,7 @@ async def _folders(request: web.Request) -> web.StreamResponse:
     """List the paths and labels of the folders that a text for some readers can go into."""
     collections, to = request.app[FACE].library.collections, request.query.get("to", "")
     wanted = TreeRequest(to if to in collections.circle_names() else None, limit=1)
-    tree = await collections.tree(wanted, is_whole=False)
+    tree = await collections.tree(wanted, include_circles=False)
     labels = await collections.folder_labels([(to, folder.path) for folder in tree.folders])
     return web.json_response([(path[1:], label) for (_, path), label in labels.items()])
 

@@ -19,7 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, folder_meant, tree_around
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive
-from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.social.trust.own_circles import PRIVATE
 
 _WAIT_SECONDS = 1.0
@@ -107,7 +107,7 @@ async def _show(request: web.Request, status: int = 200, refusal: DomainError | 
         request,
         "import/upload.html" if item is None else "import/version.html",
         status=status,
-        tree=await _tree(face, upload.circle, given_folder(wanted.folder) or TOP),
+        tree=await _tree(face, upload.circle, checked_optional_folder(wanted.folder) or TOP),
         item=item,
         upload=upload,
         refusal=refusal or upload.trouble,
@@ -133,7 +133,7 @@ async def _decide(request: web.Request) -> web.StreamResponse:
         if act == "version" and upload.item is not None:
             return await _new_version(request, key, upload.item)
         typed = await folder_meant(face, upload.circle, field(fields, "into").strip())
-        into = given_folder(typed or None) if "into" in fields else before.folder
+        into = checked_optional_folder(typed or None) if "into" in fields else before.folder
         if (into or "").strip("/") != (before.folder or ""):
             upload.names_folder = not (await _tree(face, upload.circle, into or TOP)).folder.children
     except DomainError as error:

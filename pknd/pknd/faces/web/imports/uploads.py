@@ -23,7 +23,7 @@ from pknd.base.threads import over
 from pknd.faces.control.replies import CLOSE_SECONDS, explained
 from pknd.faces.web.common.large_files import DAMAGED, form_start, not_whole
 from pknd.faces.web.face import FACE, Face
-from pknd.library.publishing.uploads import name_on_disk
+from pknd.library.publishing.uploads import safe_file_name
 from pknd.storage.store.records.folder_names import readable_name
 
 MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
@@ -132,7 +132,7 @@ class Uploads:
     async def _show_name(self, circle: str | None, path: str) -> None:
         """Title a folder by its name, if it has taken the title of its front page."""
         collections, name = self._face.library.collections, path.rpartition("/")[2]
-        [folder] = await collections.levels([TreeRequest(circle, folder=path, limit=1)])
+        [folder] = await collections.list_folders([TreeRequest(circle, folder=path, limit=1)])
         if folder and folder.children and folder.label != readable_name(name):
             titling = MoveRequest(folder=path, circle=circle, title=readable_name(name), mine=circle is None)
             async for _ in collections.move(titling):
@@ -212,7 +212,7 @@ async def _receive(request: web.Request, folder: Path) -> None:
 def _create(folder: Path, name: str) -> IO[bytes]:
     """Open a new file below a folder, whatever its name says. A namesake gets a number."""
     # Browsers write a quote so.
-    names = [name_on_disk(one) for one in name.replace("%22", '"').split("/") if one.strip(".")] or ["file"]
+    names = [safe_file_name(one) for one in name.replace("%22", '"').split("/") if one.strip(".")] or ["file"]
     if len(names) > _MAX_FOLDER_DEPTH:
         raise _too_much(f"{_MAX_FOLDER_DEPTH} levels of folders")
     path = first = folder.joinpath(*names)

@@ -39,7 +39,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
     asked = await questions_digest(face)
     news, mine, questions = await asyncio.gather(
         services.finding.news.news(limit=_NEWS_LINES, bundled=True),
-        services.library.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
+        services.library.items.list_items(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         first_questions(face),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
@@ -57,7 +57,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
         digest=_digest(news, asked, undelivered),
         undelivered=undelivered,
         circles=[team for team in await face.circles(counted=True) if team.name not in face.pairs()],
-        viewed=await services.library.shelf.viewed(_LATELY),
+        viewed=await services.library.shelf.recently_viewed(_LATELY),
         mine=mine.items,
         notes=sum(one.items for one in near.people),
         **await warnings_of(request),

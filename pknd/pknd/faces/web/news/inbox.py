@@ -85,7 +85,7 @@ async def _unread(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def current() -> str:
-        state = {"revision": face.revision(), "stamp": face.library.collections.stamp()}
+        state = {"revision": face.revision(), "stamp": face.library.collections.change_count()}
         return json.dumps({**state, "unread": await _count(request)})
 
     return await send_changes(request, current)

@@ -21,7 +21,7 @@ from pknd.formats.html.anchors import anchor
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.html.outline import contents
 from pknd.formats.html.texts import WIDE, cleaned
-from pknd.library.editing.document_pages import CONVERTIBLE
+from pknd.library.editing.document_pages import CONVERTIBLE_SUFFIXES
 
 _PICTURE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
 _HEADING = re.compile(r"<h([1-6])>((?:(?!</?h[1-6]>).){0,2000})</h\1>", re.DOTALL)
@@ -52,7 +52,7 @@ async def document_of(face: Face, item: ItemDetail) -> Document:
         return Document(await asyncio.to_thread(_formatted, table, item) if table else None)
     facts = await items.documents.layout(item.id) if item.document_text or item.missing_text else None
     may_become_page = (
-        name.endswith(CONVERTIBLE)
+        name.endswith(CONVERTIBLE_SUFFIXES)
         and (bool(facts.html) and facts.problem is None if facts else item.media_type == "text/html")
         and not (item.reader or item.trashed)
         and (is_own or item.in_circle)
@@ -102,6 +102,6 @@ async def _make_page(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-    made = await face.library.items.documents.from_item(item.id, item.targets)
+    made = await face.library.items.documents.convert_stored_file(item.id, item.targets)
     address = f"/items/{item.item if made.record is None else cid_text(made.record.item_id)}"
     return face.saved(request, address, made.notes)

@@ -28,10 +28,10 @@ from pknd.formats.html.renderer import Makeshift, program_stamp
 from pknd.formats.html.tasks import with_buttons
 from pknd.formats.html.texts import cleaned
 from pknd.formats.html.wordings import FRAME, Version, with_choices, with_remark
-from pknd.library.links.embeds import Text, assembled
+from pknd.library.links.embeds import RenderedText, assemble_html
 from pknd.library.links.resolved import Links
 from pknd.library.reading.renderings import Rendering
-from pknd.library.versions.unshown import unshown_in
+from pknd.library.versions.incomplete_text import incomplete_item_warning
 
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
 _LINK_CHARS = 500
@@ -53,7 +53,7 @@ async def formatted(
     if (written := item.text) is None or written.strip() == item.title:
         return Formatted()
     items, mark = face.library.items, face.task_mark if buttons and may_tick(item) else ""
-    remark = "" if has_byline else unshown_in(item)
+    remark = "" if has_byline else incomplete_item_warning(item)
     versions = await _versions(face, item) if mark and item.conflicts else ()
     inputs = (_inputs(item), bool(mark), buttons, remark, versions, item.mentions)
     slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
@@ -63,7 +63,7 @@ async def formatted(
         known = await items.renderings.find(item.item, digest := _digest(inputs))
     if known is None or not await _has_same_embeds(face, known):
         markup, read = await markup_of(face, item, item.media_type, tasks=mark), list[ItemDetail | None]()
-        text = Text(item.item, item.title, with_remark(markup, remark), links_of_item(item))
+        text = RenderedText(item.item, item.title, with_remark(markup, remark), links_of_item(item))
         text = await with_embeds(face, text, item.audience, notes=read)
         notes = [note for note in read if note is not None]
         quoted = set[Linked]()
@@ -74,7 +74,7 @@ async def formatted(
             return html
 
         def finish() -> Rendering:
-            html = assembled(text, clean_part)
+            html = assemble_html(text, clean_part)
             if mark:
                 html = with_choices(with_buttons(html, written, mark), written, mark, item.item, versions)
             if item.conflicts and buttons:
@@ -88,7 +88,7 @@ async def formatted(
         if isinstance(markup, Makeshift) or len(notes) < len(read):
             return _as_markup(known)
         if is_stored:
-            await items.renderings.keep(digest or _digest(inputs), known, item, notes, quoted)
+            await items.renderings.put(digest or _digest(inputs), known, item, notes, quoted)
     size = len(written) + len(known.html) + _LINK_CHARS * (len(item.linked) + len(item.targets))
     return _as_markup(slot.keep(known, size))
 
@@ -113,7 +113,7 @@ def _inputs(item: ItemDetail) -> Hashable:
         item.media_type,
         item.audience,
         item.text_state,
-        unshown_in(item),
+        incomplete_item_warning(item),
         links_key(item),
     )
 

@@ -21,10 +21,10 @@ from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.renderer import Makeshift
 from pknd.formats.html.texts import Find, cleaned
-from pknd.library.links.embeds import Embeds, Text
+from pknd.library.links.embeds import EmbedLoader, RenderedText
 from pknd.library.links.resolved import Links
 from pknd.library.links.titles import name_in_link
-from pknd.library.versions.unshown import unshown_in
+from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
@@ -90,7 +90,7 @@ def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
 
 def clean(markup: str, links: Links, find: Find | None = None) -> Markup:
     """Clean HTML, resolve its links, and put words in place of missing pictures; blocking."""
-    safe = str(cleaned(links.in_place(markup), find or links.find))
+    safe = str(cleaned(links.rewrite_html(markup), find or links.find_url))
     return Markup(_WITHOUT_SOURCE.sub(_missing_picture, safe))  # noqa: S704 - the new parts are escaped
 
 
@@ -108,8 +108,8 @@ async def markup_of(face: Face, item: ItemDetail, media_type: str | None, *, tas
 
 
 async def with_embeds(
-    face: Face, text: Text, audience: str, *, notes: list[ItemDetail | None] | None = None
-) -> Text:
+    face: Face, text: RenderedText, audience: str, *, notes: list[ItemDetail | None] | None = None
+) -> RenderedText:
     """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
 
     The list `notes` gets the notes that were read, and None for each that a later try may show better.
@@ -117,7 +117,7 @@ async def with_embeds(
     loop = asyncio.get_running_loop()
     deadline, read = loop.time() + _FETCH_SECONDS, [] if notes is None else notes
 
-    async def load(ref: str) -> Text | None:
+    async def load(ref: str) -> RenderedText | None:
         read.append(None)
         left = deadline - loop.time()
         if left < -_RENDER_SECONDS:
@@ -130,18 +130,20 @@ async def with_embeds(
         media_type = note.media_type if note.media_type == "text/markdown" else None
         markup = await markup_of(face, note, media_type) if note.text else ""
         if not (
-            isinstance(markup, Makeshift) or note.text_state is TextState.UNREACHABLE or unshown_in(note)
+            isinstance(markup, Makeshift)
+            or note.text_state is TextState.UNREACHABLE
+            or incomplete_item_warning(note)
         ):
             read[-1] = note
-        remark = _REMARKS.get(note.text_state) or unshown_in(note)
+        remark = _REMARKS.get(note.text_state) or incomplete_item_warning(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(
                 note.audience, note.audience
             )
             remark = f"Only for {readers}. {remark}"
-        return Text(note.item, note.title, markup, links_of_item(note), remark)
+        return RenderedText(note.item, note.title, markup, links_of_item(note), remark)
 
-    return await Embeds(load).gather(text)
+    return await EmbedLoader(load).load_embeds(text)
 
 
 def _guarded(text: str) -> str:
@@ -157,7 +159,7 @@ class CommentLinks:
 
     @classmethod
     async def of(cls, face: Face, item: ItemDetail) -> CommentLinks:
-        found = await face.library.items.links.in_comments(item)
+        found = await face.library.items.links.resolve_comments(item)
         links = {
             comment: Links(one.linked, one.targets, _new_beside(item, one.missing))
             for comment, one in found.items()
@@ -188,7 +190,7 @@ class CommentLinks:
                 href = words = found["address"]
             else:
                 return found[0]
-            if found["wiki"] and not href.startswith("[[#") and links.find(href) is None:
+            if found["wiki"] and not href.startswith("[[#") and links.find_url(href) is None:
                 return found[0]
             return clean(f'<a href="{html.escape(href)}">{html.escape(words)}</a>', links)
 

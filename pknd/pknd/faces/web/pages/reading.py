@@ -28,8 +28,8 @@ from pknd.faces.web.pages.threads import threads
 from pknd.faces.web.pages.versions import may_edit, note_read, render_about
 from pknd.faces.web.questions.conversation import load_question_context, without_preamble
 from pknd.faces.web.questions.model_offer import offered_download
-from pknd.library.links.resolved import PICTURES, player_of
-from pknd.library.links.targets import named_item
+from pknd.library.links.resolved import PICTURE_TYPES, player_tag_of
+from pknd.library.links.targets import item_id_in_link
 from pknd.library.live.service import Writer
 
 _FETCH_SECONDS = 5.0
@@ -67,7 +67,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         # A hint leads to the item that took its place.
         is_deleted = error.code == ErrorCode.RETRACTED and not error.hint
-        if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
+        if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not item_id_in_link(f"pkn:{ref}"):
             raise
         return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
     if detail.episode and not (request.query or detail.comment_count or detail.trashed):
@@ -120,8 +120,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         with_links=await CommentLinks.of(face, detail),
         beside=await _beside(face, detail, ref),
         rating=next((one.value for one in detail.ratings.by if one.own), None),
-        is_picture=detail.media_type in PICTURES,
-        players=[(one, player_of(one.media_type)) for one in detail.recordings],
+        is_picture=detail.media_type in PICTURE_TYPES,
+        players=[(one, player_tag_of(one.media_type)) for one in detail.recordings],
         stages=stages,
         writers=writers,
         digest=digest((digests, stages, writers)),
@@ -129,7 +129,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         comments_digest=digests[1],
         may_edit=may_edit(detail),
         may_recognise=detail.recognition is not None
-        and await face.library.recognition.may_repeat(
+        and await face.library.recognition.can_recognise_again(
             (detail.recordings[0] if detail.recordings else detail).id
         ),
         measures=measures(detail),
@@ -138,7 +138,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
 
 async def _comments_page(request: web.Request) -> int:
     if comment := request.query.get("comment"):
-        return await request.app[FACE].library.items.page_with(request.match_info["item"], comment)
+        return await request.app[FACE].library.items.find_comment_page(request.match_info["item"], comment)
     return asked_page(request)
 
 
@@ -176,7 +176,9 @@ async def _similar(request: web.Request) -> web.StreamResponse:
 
 def _writers(face: Face, item: ItemDetail) -> list[Writer]:
     """List the colleagues who have the page open in the editor."""
-    return [] if item.trashed else [one for one in face.library.live.writing(item.item) if not one.own]
+    return (
+        [] if item.trashed else [one for one in face.library.live.current_writers(item.item) if not one.own]
+    )
 
 
 def _digests(item: ItemDetail) -> tuple[str, str, str]:
@@ -212,14 +214,14 @@ async def _content(request: web.Request) -> web.StreamResponse:
         last=last,
         saves="save" in request.query,
     )
-    shown = content.media_type in PICTURES or content.media_type.startswith(_IN_PLACE)
+    shown = content.media_type in PICTURE_TYPES or content.media_type.startswith(_IN_PLACE)
     policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_POLICY
     return await send_content(request, content, shown=shown and "save" not in request.query, policy=policy)
 
 
 async def _small(request: web.Request) -> web.StreamResponse:
     """A small picture for lists, or the cover of a recording."""
-    found = await request.app[FACE].library.items.small_picture(request.match_info["item"])
+    found = await request.app[FACE].library.items.thumbnail(request.match_info["item"])
     if found is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this computer.")
     return web.Response(

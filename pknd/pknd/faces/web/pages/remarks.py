@@ -192,5 +192,5 @@ async def _unconfirmed(request: web.Request) -> web.StreamResponse:
     """List a circle's texts that need a verdict."""
     face, circle = request.app[FACE], request.query.get("circle") or None
     wanted = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
-    found = await face.library.items.listed(wanted)
+    found = await face.library.items.list_items(wanted)
     return face.render(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())

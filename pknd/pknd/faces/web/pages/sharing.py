@@ -95,7 +95,7 @@ async def _change_folder(request: web.Request) -> web.StreamResponse:
         return await _show_folder(request, fields, status=422, trouble=error)
     new_path = typed_path(wanted.folder or path.rstrip("/").rpartition("/")[2])
     if not is_done:
-        [there] = await face.library.collections.levels(
+        [there] = await face.library.collections.list_folders(
             [TreeRequest(wanted.audience, folder=new_path, limit=1)]
         )
         return await _show_folder(request, fields, done=done, there=there)
@@ -113,7 +113,7 @@ async def _if_confirmed(
     face: Face, ref: str, wanted: ReadersRequest, fields: Mapping[str, Any]
 ) -> tuple[ReadersChanged, bool]:
     """Plan a change, and carry it out if the form has the user's yes. Also tell whether it had."""
-    change = face.library.readers.change
+    change = face.library.audience_changer.change
     planned = await change(ref, replace(wanted, dry_run=True, others=True))
     # The yes is for the plan that was shown. A comment or a member may have come since.
     if field(fields, "plan") != digest(planned.plan):

@@ -7,7 +7,7 @@ from urllib.parse import quote
 from aiohttp import web
 
 from pknd.faces.web.face import FACE, field, own_address
-from pknd.library.reading.shelf import TEMPLATES
+from pknd.library.reading.shelf import TEMPLATES_FOLDER
 
 
 def routes() -> list[web.RouteDef]:
@@ -21,7 +21,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _viewed(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    viewed = await face.library.shelf.viewed()
+    viewed = await face.library.shelf.recently_viewed()
     places = await face.library.collections.folder_labels({(one.audience, one.folder) for one in viewed})
     return face.render(request, "viewed.html", viewed=viewed, places=places)
 
@@ -31,10 +31,10 @@ async def _mark(request: web.Request) -> web.StreamResponse:
     fields, notes = await face.form(request), []
     wanted = field(fields, "wanted") == "yes"
     if request.path.endswith("/pin"):
-        await face.library.shelf.pin(ref, wanted=wanted)
+        await face.library.shelf.set_pinned(ref, enabled=wanted)
     elif request.path.endswith("/template"):
-        await face.library.shelf.pin(ref, wanted=wanted, among=TEMPLATES)
+        await face.library.shelf.set_pinned(ref, enabled=wanted, mark_folder=TEMPLATES_FOLDER)
         notes = ["the team finds it under “New from template” now"] * wanted
     else:
-        await face.library.shelf.star(ref, wanted=wanted)
+        await face.library.shelf.set_favourite(ref, enabled=wanted)
     return face.saved(request, own_address(field(fields, "back")) or f"/items/{quote(ref, safe='')}", notes)

@@ -63,7 +63,7 @@ def _today(request: web.Request) -> date:
 
 
 async def _record(request: web.Request) -> web.StreamResponse:
-    record = await request.app[FACE].library.sign_offs.record(request.match_info["item"], _choice(request))
+    record = await request.app[FACE].library.sign_offs.report(request.match_info["item"], _choice(request))
     due = record.request and record.request.due
     return await render_about(
         request,
@@ -76,13 +76,15 @@ async def _record(request: web.Request) -> web.StreamResponse:
 
 
 async def _table(request: web.Request) -> web.StreamResponse:
-    table = await request.app[FACE].library.sign_offs.table(request.match_info["item"], _choice(request))
+    table = await request.app[FACE].library.sign_offs.export_table(
+        request.match_info["item"], _choice(request)
+    )
     return _download(table, "text/csv")
 
 
 async def _proof(request: web.Request) -> web.StreamResponse:
     wanted = ProofRequest(request.query.get("version"))
-    proof = await request.app[FACE].library.sign_offs.proof(request.match_info["item"], wanted)
+    proof = await request.app[FACE].library.sign_offs.export_proof(request.match_info["item"], wanted)
     return _download(proof, "application/jsonl")
 
 
@@ -149,7 +151,7 @@ async def _ask(request: web.Request) -> web.StreamResponse:
         shown=tuple(field(fields, "base").split()),
     )
     try:
-        written = await face.library.sign_offs.ask(request.match_info["item"], wanted)
+        written = await face.library.sign_offs.ask_to_read(request.match_info["item"], wanted)
     except DomainError as error:
         return await _asking(request, status=422, refusal=error, typed=wanted)
     return _to_record(request, written)
@@ -188,7 +190,7 @@ async def _remind(request: web.Request) -> web.StreamResponse:
 async def _end(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     choice = RequestChoice(field(await face.form(request), "request") or None)
-    written = await face.library.sign_offs.end(request.match_info["item"], choice)
+    written = await face.library.sign_offs.end_request(request.match_info["item"], choice)
     return _to_record(request, written, choice.request)
 
 

@@ -16,7 +16,7 @@ from pknd.base.memo import Slot
 from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import Face, Near
 from pknd.formats.html.passages import Highlighted, highlighted
-from pknd.library.remarks.quotes import in_record, with_words
+from pknd.library.remarks.quotes import to_record_quote, with_quote_state
 
 
 @value_class
@@ -45,7 +45,7 @@ async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None)
     """Order comments: the threads of near people first, and answers below what they answer."""
     quotes = face.library.remarks.quotes
     if html is None:
-        item = await quotes.placed(item)
+        item = await quotes.locate_quotes(item)
     said = _ordered(item, near)
     visible = unfolded([one.comment for one in said]) | {one.answer for one in item.verdicts}
     resolved = {one.first for one in said if one.comment.resolved and one.first in visible}
@@ -58,7 +58,9 @@ async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None)
     for one in said:
         comment = one.comment
         if html is not None and comment.quote and comment.id in wanted:
-            comment = replace(comment, quote=with_words(comment.quote, marked.words.get(comment.id), item))
+            comment = replace(
+                comment, quote=with_quote_state(comment.quote, marked.words.get(comment.id), item)
+            )
         place = done if one.first in resolved else beside.get(one.first, shown)
         (place if comment.id in visible else folded).append(replace(one, comment=comment))
     return Threads(tuple(shown), tuple(folded), tuple(done), beside, marked.parts)
@@ -75,7 +77,7 @@ def _ordered(item: ItemDetail, near: Near) -> list[Said]:
 
 
 async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment]) -> Highlighted:
-    quotes = {one.id: in_record(one.quote) for one in comments if one.quote}
+    quotes = {one.id: to_record_quote(one.quote) for one in comments if one.quote}
     slot: Slot[Highlighted] = face.library.items.memo.slot(("highlighted", html), stamp=tuple(quotes.items()))
     size = 2 * len(html) + 3 * sum(len(one.exact) for one in quotes.values())
     return slot.value or slot.keep(await asyncio.to_thread(highlighted, html, quotes), size)

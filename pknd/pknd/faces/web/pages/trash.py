@@ -38,8 +38,8 @@ async def _trash(request: web.Request) -> web.StreamResponse:
         "trash.html",
         circle=name,
         circles={one.name: one for one in await face.circles()},
-        found=await face.library.items.listed(wanted, with_folders=False),
-        folders=[] if wanted.cursor else await face.library.collections.folders.trashed(name or None),
+        found=await face.library.items.list_items(wanted, with_folders=False),
+        folders=[] if wanted.cursor else await face.library.collections.folders.list_trashed(name or None),
         near=await face.speakers(),
     )
 

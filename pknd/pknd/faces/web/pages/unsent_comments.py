@@ -15,8 +15,8 @@ from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.draft_forms import start_of
 from pknd.faces.web.face import FACE, Face, digest, field
-from pknd.library.drafts.rebasing import origin_of
-from pknd.library.drafts.service import Form
+from pknd.library.drafts.rebasing import copied_from
+from pknd.library.drafts.service import DraftForm
 from pknd.storage.store.private_drafts import Cause, PrivateDraft, base_text, read_base
 
 _MAX_CACHED_ORIGINS = 32
@@ -50,7 +50,7 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     origin = starts.get(start) or await _origin(face, ref, start)
     now, since = face.now(), field(fields, "since")
     with suppress(ValueError):
-        text = await face.library.items.deleting.recent_words.clean(text, parse_cid(ref), int(since))
+        text = await face.library.items.deleting.erased_words.remove_from(text, parse_cid(ref), int(since))
     name, drafts = digest((ref, text)), face.library.drafts
     draft = PrivateDraft(
         name,
@@ -61,9 +61,9 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
         fields={"origin": origin},
         stamp=f"{name}.0",
     )
-    outcome = await drafts.check(Form(draft))
-    fate = outcome.fate.name.lower()
-    if base := origin_of(outcome.draft):
+    outcome = await drafts.rebase_form(DraftForm(draft))
+    fate = outcome.status.name.lower()
+    if base := copied_from(outcome.draft):
         start = base_text(replace(base, content=None))
         if base.content is not None and start not in starts:
             starts[start] = outcome.draft.fields["origin"]
@@ -73,7 +73,7 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     else:
         # The page is gone, and its field with it.
         fate, draft = "ended", replace(draft, cause=Cause.MIXED) if origin == start else draft
-        await drafts.save(Form(replace(draft, present=outcome.draft.present, fields={"to": "private"})))
+        await drafts.save(DraftForm(replace(draft, present=outcome.draft.present, fields={"to": "private"})))
     return web.json_response(
         {"text": outcome.draft.present.text, "start": start, "since": str(now), "fate": fate}
     )

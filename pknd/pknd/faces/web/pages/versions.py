@@ -48,7 +48,7 @@ async def note_read(request: web.Request, item: ItemDetail) -> bool:
     """Note that the user reads an item's current text. Return whether it has changed since the last time."""
     if not is_read(request) or item.id not in item.heads or item.text is None:
         return False
-    return await request.app[FACE].library.items.read_marks.note(item.item, item.shown)
+    return await request.app[FACE].library.items.read_marks.record_reading(item.item, item.shown)
 
 
 async def render_about(request: web.Request, template: str, item: ItemDetail, **context: Any) -> web.Response:
@@ -67,7 +67,7 @@ async def _history(request: web.Request) -> web.StreamResponse:
     if has_old and item.conversation:
         # The user may have no right to drop them, which the form then says.
         with contextlib.suppress(DomainError):
-            lost_notes = (await items.old_versions.lost_notes(item.item)).warnings
+            lost_notes = (await items.old_versions.preview_drop(item.item)).warnings
     return await render_about(
         request,
         "history.html",
@@ -94,12 +94,12 @@ async def _changes(request: web.Request) -> web.StreamResponse:
     if not (first or last) and item.id in item.heads:
         # The version that was read may have been erased. Then the last step is shown.
         with contextlib.suppress(DomainError):
-            last_read = await items.read_marks.before(item.item, item.shown)
+            last_read = await items.read_marks.previously_read(item.item, item.shown)
             if not last_read and (since := number(request.query, "since")):
                 read = await items.show(f"{item.item}@{since}", fetch=True, timeout_s=_WAIT_SECONDS)
             read = read or await items.show_versions(last_read, timeout_s=_WAIT_SECONDS)
             first = read.id + FIRST_VERSION * (read.id == item.item)
-    changes = await editing.changes(ref, first, last, timeout_s=_WAIT_SECONDS)
+    changes = await editing.compare_versions(ref, first, last, timeout_s=_WAIT_SECONDS)
     before = read or await items.show_versions([changes.before.id], timeout_s=_WAIT_SECONDS)
     after = item if read else await items.show_versions([changes.after.id], timeout_s=_WAIT_SECONDS)
     if read or "since" in request.query:

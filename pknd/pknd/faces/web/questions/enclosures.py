@@ -18,7 +18,7 @@ from pknd.faces.web.editors.preview import preview_of
 from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.search.typing_help import ends_unfinished, plain_words
 from pknd.finding.search.unquoted_retry import final_result
-from pknd.library.publishing.uploads import with_ids
+from pknd.library.publishing.uploads import replace_names_with_ids
 from pknd.social.trust.own_circles import PRIVATE
 
 _CANDIDATES, _OFFERED = 100, 6
@@ -53,7 +53,7 @@ async def _own_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetai
         wanted = QueryRequest(begun, author="me", limit=_CANDIDATES, scope=Scope.LOCAL, words_only=True)
         found = (await final_result(face.finding.queries.query(wanted))).hits
     else:
-        found = (await face.library.items.listed(ListFilter(mine=True, limit=_CANDIDATES))).items
+        found = (await face.library.items.list_items(ListFilter(mine=True, limit=_CANDIDATES))).items
     return (await face.finding.expert_search.filter_sendable(found))[:_OFFERED]
 
 
@@ -92,7 +92,7 @@ async def _preview(
     face = request.app[FACE]
     preview = await face.finding.note_answers.preview(request.match_info["item"], wanted)
     text = await asyncio.to_thread(
-        with_ids, preview.text, {f"pkn:{file.id}": file.item for file in preview.pictures}
+        replace_names_with_ids, preview.text, {f"pkn:{file.id}": file.item for file in preview.pictures}
     )
     rendered = await preview_of(face, {"text": text, "to": PRIVATE})
     return face.render(

@@ -199,7 +199,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
             result, has_more = await _with_few_pictures(search, ask, result)
         has_more = has_more or len(result.hits) == wanted.limit
     else:
-        listed = await face.library.items.listed(
+        listed = await face.library.items.list_items(
             ListFilter(
                 tags=wanted.tags,
                 author=wanted.by,
@@ -387,7 +387,7 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
     teams: list[str | None] = [one for one in collections.circle_names() if wanted.team in (None, one)]
     paths = trail(typed_path(wanted.folder or TOP))[:MAX_FOLDER_DEPTH]
     asked = [TreeRequest(team, folder=path, limit=_MAX_FOLDERS) for team in teams or [None] for path in paths]
-    for level in filter(None, await collections.levels(asked)):
+    for level in filter(None, await collections.list_folders(asked)):
         found |= {one.path: one.label for one in level.children if isinstance(one, Folder)}
     found = {path: path.rpartition("/")[2] for path in paths[1:]} | found
     named = {path: " / ".join(found[one] for one in trail(path)[1:][-2:]) for path in found}

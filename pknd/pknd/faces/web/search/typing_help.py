@@ -53,7 +53,7 @@ async def _mentions(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     texts, to, item = [*map(str, fields.getall("text", []))], field(fields, "to"), field(fields, "item")
-    return web.json_response(await face.library.items.mentions.spans(texts, to, item=item))
+    return web.json_response(await face.library.items.mentions.find_spans(texts, to, item=item))
 
 
 async def _question(request: web.Request) -> web.StreamResponse:
@@ -76,5 +76,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
         "asking_hints.html",
         near=await face.speakers(),
         found=[one for one in result.hits if not (one.media_type or "").startswith("image/")][:_TEXTS],
-        people=[(one, services.library.items.mentions.words_for(one.author)) for one in people[:_PEOPLE]],
+        people=[
+            (one, services.library.items.mentions.format_mention(one.author)) for one in people[:_PEOPLE]
+        ],
     )

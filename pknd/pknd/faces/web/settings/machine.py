@@ -209,5 +209,5 @@ async def _change_recognition(request: web.Request) -> web.StreamResponse:
     everything, decline, confirmed = (bool(field(fields, name)) for name in ("all", "decline", "confirmed"))
     item, warning_id = (field(fields, name) or None for name in ("item", "warning_id"))
     asked = recognition.AgainRequest(item, everything, decline, confirmed, warning_id)
-    queued = await face.library.recognition.again(asked)
+    queued = await face.library.recognition.recognise_again(asked)
     return go_to("/recognition") if asked.decline else await _recognition(request, asked=asked, queued=queued)

@@ -80,7 +80,7 @@ async def _home(said: _Said, request: web.Request, name: str = "") -> web.Stream
         return face.render(request, "circle_outside.html", **context)
     is_start = face.only_team() == circle.name
     shelf, wanted = face.library.shelf, TreeRequest(circle.name)
-    since = await shelf.visit(circle.name, is_seen=is_read(request))
+    since = await shelf.previous_visit(circle.name, record_visit=is_read(request))
     news = since and await recent_lines(face, wanted, limit=_MAX_NEWS, since=since)
     questions = await first_questions(face, None if is_start else circle.name)
     return face.render(

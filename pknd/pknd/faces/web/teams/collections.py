@@ -24,7 +24,7 @@ from pknd.faces.web.news.watching import folder_bell
 from pknd.faces.web.pages.formatted import formatted
 from pknd.faces.web.pages.versions import may_edit, note_read
 from pknd.faces.web.teams.recent_changes import recent_lines
-from pknd.library.editing.moves import no_folder
+from pknd.library.editing.moves import no_such_folder_error
 from pknd.storage.store.records.trees import Folder
 
 _LISTED, _CHANGES, _NAMED = 100, 50, 10
@@ -81,7 +81,7 @@ async def _folder(request: web.Request) -> web.StreamResponse:
     context = await folder_context(face, wanted, near, skip=number(request.query, "skip"))
     folder = context["tree"].folder
     if folder.path != TOP and not folder.children:
-        raise no_folder(folder.path)
+        raise no_such_folder_error(folder.path)
     if context["front"] is not None:
         await note_read(request, context["front"])
     return face.render(request, "collection/folder.html", near=near, **context)
@@ -124,7 +124,7 @@ async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse
 async def _subfolders(face: Face, circle: str) -> dict[str, list[Folder]]:
     """Map each folder of a tree to those in it."""
     found = defaultdict(list)
-    tree = await face.library.collections.tree(TreeRequest(circle or None, limit=1), is_whole=False)
+    tree = await face.library.collections.tree(TreeRequest(circle or None, limit=1), include_circles=False)
     for one in tree.folders:
         found[trail(one.path)[-2]].append(Folder(one.path, one.title))
     return found

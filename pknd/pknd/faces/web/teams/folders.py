@@ -20,7 +20,7 @@ from pknd.faces.control.replies import CLOSE_SECONDS
 from pknd.faces.web.common.trees import TreeView
 from pknd.faces.web.face import FACE, digest, field, go_to
 from pknd.faces.web.teams.collections import first_folder, folder_request, left_behind
-from pknd.library.reading.folders import NAME_CHARS
+from pknd.library.reading.folders import MAX_FOLDER_NAME_CHARS
 
 _WAIT_SECONDS = 0.5
 """A small folder is done by then, and needs no view of its progress."""
@@ -80,7 +80,9 @@ async def _new(request: web.Request) -> web.StreamResponse:
         name = field(await face.form(request), "name")
         try:
             return go_to(
-                tree.address(await face.library.collections.folders.make(tree.circle, tree.folder.path, name))
+                tree.address(
+                    await face.library.collections.folders.create(tree.circle, tree.folder.path, name)
+                )
             )
         except DomainError as error:
             refusal = error
@@ -91,7 +93,7 @@ async def _new(request: web.Request) -> web.StreamResponse:
         tree=tree,
         name=name,
         refusal=refusal,
-        most=NAME_CHARS,
+        most=MAX_FOLDER_NAME_CHARS,
     )
 
 
@@ -101,7 +103,7 @@ async def _trash(request: web.Request) -> web.StreamResponse:
     seen = field(await face.form(request), "shown") if request.method == "POST" else None
     folders = face.library.collections.folders
     plan = await folders.plan_trash(tree.circle, tree.folder.path)
-    shown = digest(sorted(one.item for one in plan.going))
+    shown = digest(sorted(one.item for one in plan.to_trash))
     if seen != shown:
         return face.render(
             request, "collection/trash.html", tree=tree, plan=plan, shown=shown, has_changed=seen is not None
@@ -110,8 +112,8 @@ async def _trash(request: web.Request) -> web.StreamResponse:
     run = Run(
         f"Moving {label} to the trash",
         partial(_ended, f"“{label}” went to the trash", wanted),
-        len(plan.going),
-        plan.left,
+        len(plan.to_trash),
+        plan.staying,
     )
     return begin_run(request, run, folders.trash(plan))
 

@@ -59,7 +59,7 @@ async def _after_preview(request: web.Request) -> web.StreamResponse:
     if not field(fields, "private"):
         return await act(request, fields)
     run = Run("Making your notes private", lambda later, _: act(later, fields), 0)
-    return begin_run(request, run, face.library.notebook.make_private())
+    return begin_run(request, run, face.library.trusted_notes.make_private())
 
 
 async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:

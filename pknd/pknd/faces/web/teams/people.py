@@ -79,7 +79,7 @@ async def _one(request: web.Request) -> web.StreamResponse:
         request,
         "person.html",
         pair=pair,
-        shared=(await face.library.items.listed(shared)).items if pair else (),
+        shared=(await face.library.items.list_items(shared)).items if pair else (),
         is_contact=face.is_contact(person.id),
         person=person,
         by=_placed(near, person),
@@ -143,7 +143,7 @@ async def _newest(face: Face, friends: list[Person]) -> list[ItemSummary]:
     for audience in ("trusted", "public") if teams else (None,):
         for one in friends:
             wanted = ListFilter(author=one.id, audience=audience, limit=_NEWEST, attachments=False)
-            found += (await face.library.items.listed(wanted)).items
+            found += (await face.library.items.list_items(wanted)).items
     return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 
@@ -153,7 +153,7 @@ async def _in_teams(face: Face, person: Person) -> list[ItemSummary]:
     teams = set(face.library.collections.circle_names()) - face.pairs().keys()
     for team in teams if person.circles or person.former_circles else ():
         wanted = ListFilter(author=person.id, audience=team, limit=_NEWEST, attachments=False)
-        found += (await face.library.items.listed(wanted)).items
+        found += (await face.library.items.list_items(wanted)).items
     return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 

@@ -30,11 +30,11 @@ async def recent_lines(
     face: Face, wanted: TreeRequest, *, limit: int, skip: int = 0, since: int | None = None
 ) -> Lines:
     collections = face.library.collections
-    changes = await collections.changes(wanted, since=since, skip=skip, limit=limit)
+    changes = await collections.recent_changes(wanted, since=since, skip=skip, limit=limit)
     groups: dict[object, list[Change]] = {}
-    for one in changes.found:
-        is_alone = since is None or one.act == EDITED or one.batched
-        act = one.act, one.people, one.audience, one.act == MOVED and one.folder.split("/")[1]
+    for one in changes.entries:
+        is_alone = since is None or one.action == EDITED or one.batch_size
+        act = one.action, one.people, one.audience, one.action == MOVED and one.folder.split("/")[1]
         groups.setdefault(one.id if is_alone else act, []).append(one)
     shown: list[tuple[Change, int]] = []
     for group in groups.values():
@@ -43,7 +43,7 @@ async def recent_lines(
         else:
             folder = posixpath.commonpath([one.folder for one in group])
             shown.append((group[0]._replace(folder=folder), len(group)))
-    times = [change.time for change in changes.found]
+    times = [change.time for change in changes.entries]
     shown.sort(key=lambda pair: times.index(pair[0].time))
     places = await collections.folder_labels({(one.audience, one.folder) for one, _ in shown})
     return Lines(

@@ -28,7 +28,7 @@ from pknd.finding.search.matching.unread_documents import (
 )
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.missing_text import Problem
-from pknd.library.contents.parts import part_reader
+from pknd.library.contents.parts import make_range_reader
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -152,7 +152,7 @@ class TextIndexer:
         if payload is None or kind is None:
             return document
         try:
-            facts = self._media.document(kind, part_reader(self._env.store, payload), payload.size)
+            facts = self._media.document(kind, make_range_reader(self._env.store, payload), payload.size)
         except (LookupError, OriginalChanged, BadManifest, BadChunk) as error:
             # `pkn show` and `pkn verify` tell the user of a file that is gone.
             log.event("index.file_not_read", LogLevel.INFO, why=type(error).__name__)

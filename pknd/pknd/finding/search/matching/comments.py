@@ -36,7 +36,7 @@ from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.formats.capture.syntax.marks import plain_markdown
-from pknd.library.remarks.views import comments_of
+from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments
 from pknd.storage.store.index.index import IndexReader
@@ -245,7 +245,9 @@ def present_comments(
     lang = language_of_comments(item if isinstance(item, Item) else None)
     presented = []
     for comment in best:
-        for described in comments_of(db, [comment], view, versions=VersionIds(db, stored.record.item_id)):
+        for described in describe_comments(
+            db, [comment], view, versions=VersionIds(db, stored.record.item_id)
+        ):
             passage = best_passage(plain_markdown(described.text), lang, query, statistics.weights())
             # The word may stand in the target of a link alone.
             if passage is None or not passage.marks:

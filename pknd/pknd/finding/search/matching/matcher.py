@@ -49,7 +49,7 @@ _TEXT_ONLY = Weights({None: 1.0}, claim=1.0, ratings=0.0, age_share=0.0)
 class MatchResult:
     """Hits, the best first.
 
-    The documents in `compound_docs` have a word of the query only within a compound.
+    The documents in `find_compound_hits` have a word of the query only within a compound.
     """
 
     hits: Sequence[LocalHit]

@@ -21,7 +21,7 @@ from pknd.finding.search.meaning.model import Model
 from pknd.finding.search.meaning.unchanged import PassageEmbedding, find_unchanged_passages
 from pknd.finding.search.meaning.vectors import pack_vector, sentence_dtype
 from pknd.finding.search.presenting.plain_passages import markup_stripper
-from pknd.library.contents.document_excerpts import excerpt_here
+from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.embeddings import PASSAGES, QueuedDocument
 from pknd.storage.store.records.lookup import StoredRecord, get_row
@@ -145,10 +145,10 @@ def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_
             is_only_excerpt = text.split() == item.excerpt.split()
             sentences = [] if is_only_excerpt else list(split_sentences(text, markup_stripper(item)))
             summary = [blob[:width] for blob in embeddings.vectors_of(db, [queued.doc]).values()]
-            documents.append(_Document(queued, item.title, excerpt_here(db, stored), sentences, summary))
+            documents.append(_Document(queued, item.title, local_excerpt(db, stored), sentences, summary))
             _reuse_vectors(db, store, documents[-1], width)
         else:
-            documents.append(_Document(queued, item.title, excerpt_here(db, stored)))
+            documents.append(_Document(queued, item.title, local_excerpt(db, stored)))
             _reuse_vectors(db, store, documents[-1], width)
     return documents
 

@@ -32,7 +32,7 @@ from pknd.finding.search.matching.exact_matches import (
 from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
 from pknd.finding.search.presenting.plain_passages import TextPart, plain_passages
 from pknd.finding.search.presenting.sections import with_section
-from pknd.library.contents.document_excerpts import excerpt_here
+from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -114,7 +114,7 @@ def _select_for_batch(
     for number, (stored, text) in enumerate(zip(items, texts, strict=True)):
         if number not in indexed and isinstance(item := stored.record.body, Item):
             parts[number] = TextPart(
-                excerpt_here(db, stored) if text is None else without_title_heading(text, item.title), item
+                local_excerpt(db, stored) if text is None else without_title_heading(text, item.title), item
             )
     passages = dict(zip(parts, plain_passages([*parts.values()], query, weights), strict=True))
     for number, (first, _) in spans.items():

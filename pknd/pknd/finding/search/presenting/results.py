@@ -36,8 +36,8 @@ from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import TextLoader, no_text
 from pknd.finding.search.peers.recent_hits import HitSource
 from pknd.finding.search.presenting.sections import url_fragment
-from pknd.library.reading.summaries import Holders, fields_of, summary_of, supplier_name
-from pknd.library.reading.whereabouts import parent_note
+from pknd.library.reading.item_location import parent_note
+from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of, supplier_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, StoredRecord
 from pknd.storage.store.records.places import place_of
@@ -228,7 +228,7 @@ class Presenter:
     request: QueryRequest
     state: QueryState
     view: PeopleView
-    holders: Holders
+    holders: SourceDevices
     sources: Sources
 
     def build_results(
@@ -282,7 +282,7 @@ class Presenter:
     def _summary_fields(self, db: sqlite3.Connection, cid: Cid) -> dict[str, Any]:
         cached = self.state.summaries
         if cid not in cached:
-            cached[cid] = fields_of(summary_of(db, self.state.records[cid], self.view, self.holders))
+            cached[cid] = summary_fields(summary_of(db, self.state.records[cid], self.view, self.holders))
         values = dict(cached[cid])
         if (
             hit_source := self.state.hit_sources.get(cid)

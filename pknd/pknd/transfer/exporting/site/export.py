@@ -28,15 +28,15 @@ from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.texts import WEB, cleaned
 from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.reader import ContentReader
-from pknd.library.links.embeds import Embeds, Text, assembled
+from pknd.library.links.embeds import EmbedLoader, RenderedText, assemble_html
 from pknd.library.links.resolved import Links, links_in
-from pknd.library.links.targets import named_item
-from pknd.library.links.titles import linking_by_name
-from pknd.library.publishing.attachments import MARKUP
+from pknd.library.links.targets import item_id_in_link
+from pknd.library.links.titles import backlinks_by_name
+from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.places import EXPORTS
-from pknd.library.versions.item_text import held_versions
-from pknd.library.versions.shown_text import joined_links
+from pknd.library.sources.canonical_paths import EXPORTS_ROOT
+from pknd.library.versions.item_text import load_versions
+from pknd.library.versions.shown_text import merged_text_links
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -111,7 +111,7 @@ class SiteExport:
                 await asyncio.to_thread(folder.write, SEARCH_INDEX, None, b"", time=self._env.now())
             try:
                 for done, (cid, entry) in enumerate(self._entries.items(), 1):
-                    text = await Embeds(load).gather(await load(cid_text(cid)))
+                    text = await EmbedLoader(load).load_embeds(await load(cid_text(cid)))
                     await asyncio.to_thread(self._write_web_page, cid, text, folder, web_pages)
                     yield Progress(done, len(self._entries), entry.title)
             finally:
@@ -129,7 +129,7 @@ class SiteExport:
         for held in chosen(db, self._request, self._view, now=now, audience=PUBLIC, takes=others.takes):
             record, one = held.record, described(db, held, sources.get(held.record.item_id))
             self._items[one.item] = one, body_of(record)
-            merged = [held] if one.is_plain else held_versions(db, state_of(db, one.item).text_merge.merged)
+            merged = [held] if one.is_plain else load_versions(db, state_of(db, one.item).text_merge.merged)
             links[one.item] = {cid for version in merged for cid in linked_ids(db, version.record)}
             dates[one.item] = record.time if record.dated is None else record.dated
         give_paths((one for one, _ in self._items.values()), folder.earlier)
@@ -139,7 +139,7 @@ class SiteExport:
             for linked in links[cid]:
                 self._backlinks.setdefault(linked, []).append(entry)
         for cid in self._entries:
-            for held in linking_by_name(db, cid, most=len(self._entries)):
+            for held in backlinks_by_name(db, cid, limit=len(self._entries)):
                 if (source := held.record.item_id) in links and cid not in links[source]:
                     self._backlinks.setdefault(cid, []).append(self._entries[source])
         listed = {cid: entry for cid, entry in self._entries.items() if self._is_listed(cid)}
@@ -185,20 +185,22 @@ class SiteExport:
             return ""
         return text
 
-    async def _text(self, folder: ExportFolder, renderer: Renderer, item: str) -> Text:
+    async def _text(self, folder: ExportFolder, renderer: Renderer, item: str) -> RenderedText:
         """Render an item of the site. Its links know no other items, so it embeds no others either."""
         cid = parse_cid(item)
         one, written = self._items[cid][0], await self._content(cid, folder)
         html = await renderer.text(written, one.media_type, one.title) if written else ""
         html = with_remark(html, self._absent.unshown.get(one.row, ""))
-        return Text(
+        return RenderedText(
             item, one.title, html, await self._env.store.read(partial(self._links, one=one, text=written))
         )
 
-    def _write_web_page(self, cid: Cid, whole: Text, folder: ExportFolder, web_pages: WebPages) -> None:
+    def _write_web_page(
+        self, cid: Cid, whole: RenderedText, folder: ExportFolder, web_pages: WebPages
+    ) -> None:
         (one, item), entry = self._items[cid], self._entries[cid]
         lost = set[str]()
-        html, text = whole.html, assembled(whole, partial(self._linked, top="../", lost=lost))
+        html, text = whole.html, assemble_html(whole, partial(self._linked, top="../", lost=lost))
         if lost:
             names = ", ".join(f'"{unquote(href)}"' for href in sorted(lost))
             self._left_out.append(FileNote(entry.title, f"the site lacks what it shows or links: {names}"))
@@ -223,7 +225,7 @@ class SiteExport:
                     uri=did_key(one.owner),
                     url=self._base + quote(entry.path),
                     summary="" if html else entry.excerpt,
-                    html=str(assembled(whole, partial(self._linked, top=self._base))),
+                    html=str(assemble_html(whole, partial(self._linked, top=self._base))),
                     lang=entry.lang,
                     tags=entry.tags,
                     media=[AtomMedia(self._base + quote(file.path), file.media_type, file.size)]
@@ -236,7 +238,7 @@ class SiteExport:
         held = get_row(db, one.row)
         linked, targets = ((), {}) if held is None else links_in(db, held.record, text)
         if joined := self._absent.joined.get(one.row):
-            linked, targets = joined_links(db, joined)
+            linked, targets = merged_text_links(db, joined)
         # The title of an item that is not in the site must not become the words of a link.
         return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
 
@@ -245,7 +247,7 @@ class SiteExport:
         room = _INLINE_BYTES
 
         def meant(href: str) -> Cid | None:
-            cid = named_item(f"pkn:{links.item(href)}")
+            cid = item_id_in_link(f"pkn:{links.find_item_id(href)}")
             if lost is not None and cid not in self._entries:
                 lost.add(href)
             return cid if cid in self._entries else None
@@ -266,7 +268,7 @@ class SiteExport:
                 return self._inline_svg(self._items[cid][1])
             return top + quote(file.path)
 
-        return cleaned(links.in_place(html), find, content)
+        return cleaned(links.rewrite_html(html), find, content)
 
     def _inline_svg(self, item: Item) -> str | None:
         """Inline another person's drawing. As a file of the site it could run scripts."""
@@ -294,10 +296,10 @@ def _doubts(db: sqlite3.Connection, item: Cid, source: Source | None, *, is_earl
     if source is None:
         if is_left(db, item):
             yield Notice("it is still on the site, though its file is a draft or has other readers now", step)
-    elif not (source.path.is_relative_to(EXPORTS) or is_uploaded(source.path)):
+    elif not (source.path.is_relative_to(EXPORTS_ROOT) or is_uploaded(source.path)):
         if not os.path.lexists(source.path):
             yield Notice("it is still on the site, though its file is gone", step)
-        elif source.path.name.lower().endswith(MARKUP):
+        elif source.path.name.lower().endswith(MARKUP_SUFFIXES):
             try:
                 if capture_file(source.path).audience == PRIVATE:
                     yield Notice("it is still on the site, though its file is a draft or private", step)

@@ -12,7 +12,7 @@ from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.presenting.results import Presenter, QueryState
-from pknd.library.reading.summaries import Holders
+from pknd.library.reading.summaries import SourceDevices
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, StoredRecord
 from tests.support.people import NOW, Person
@@ -56,7 +56,7 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
 
     found.text_of = text_of
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
-    shown = Presenter(request, found, view, Holders("", {}), {}).build_results(
+    shown = Presenter(request, found, view, SourceDevices("", {}), {}).build_results(
         db, found.update_groups(view, request), final=True
     )
     assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2

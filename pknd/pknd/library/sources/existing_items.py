@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.library.contents.payloads import content_sizes, is_content_of
+from pknd.library.contents.payloads import is_content_of, possible_sizes
 from pknd.library.sources.files import merges_edits
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.lookup import get_row, versions
@@ -22,24 +22,24 @@ from pknd.storage.store.social.recovery import recovery_progress
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 
-class ReturnedItems:
+class ExistingItemMatcher:
     """Finds a file's existing item when this machine has no record of publishing the file.
 
     That happens after the database was lost, or if another of the user's machines published the file.
     """
 
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
-        self.found: list[Source] = []
-        self._rows: dict[int, list[int]] = {}
+        self.matched_sources: list[Source] = []
+        self._rows_by_size: dict[int, list[int]] = {}
         """Row ids of the candidates by content size. They are loaded once a file has that size."""
-        self._named: dict[tuple[int, str | None], list[Record]] = {}
+        self._by_size_and_name: dict[tuple[int, str | None], list[Record]] = {}
         self._me = me
-        self._taken: set[Cid] = set()
-        self._is_shared = shares_state(db)
-        self._may_forget = may_forget_files(db)
-        if not self._may_forget:
+        self._matched_items: set[Cid] = set()
+        self._has_other_devices = shares_state(db)
+        self._may_lack_sources = may_lack_sources(db)
+        if not self._may_lack_sources:
             return
-        is_joint = cache(lambda item: merges_edits(db, item) or state_of(db, item).is_trashed)
+        allows_old_version = cache(lambda item: merges_edits(db, item) or state_of(db, item).is_trashed)
         # A file here may be older than the item that another machine or a colleague has gone on with.
         for length, row, item, is_head in db.execute(
             "SELECT payload.size, record.rowid, record.item, record.head"
@@ -48,27 +48,31 @@ class ReturnedItems:
             " ORDER BY NOT record.head, record.rowid",
             (me,),
         ):
-            if is_head or self._is_shared or is_joint(Cid(item)):
-                self._rows.setdefault(length, []).append(row)
+            if is_head or self._has_other_devices or allows_old_version(Cid(item)):
+                self._rows_by_size.setdefault(length, []).append(row)
 
-    def take(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
+    def match_file(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
         """Find a published item that has the same name and content as a file. This call blocks."""
-        if not self._rows and not self._named:
+        if not self._rows_by_size and not self._by_size_and_name:
             return None
-        alike = [record for size in content_sizes(parsed) for record in self._with(db, size, parsed.name)]
+        candidates = [
+            record
+            for size in possible_sizes(parsed)
+            for record in self._find_candidates(db, size, parsed.name)
+        ]
         # Prefer an item that also has the file's title. No item matches twice.
-        for record in sorted(alike, key=lambda one: not _says_the_same(one, parsed)):
-            if record.item_id not in self._taken and has_content(record, parsed):
-                self._taken.add(record.item_id)
-                self._named[_place_of(record)].remove(record)
+        for record in sorted(candidates, key=lambda candidate: not _has_same_metadata(candidate, parsed)):
+            if record.item_id not in self._matched_items and has_content(record, parsed):
+                self._matched_items.add(record.item_id)
+                self._by_size_and_name[_size_and_name(record)].remove(record)
                 # With no digest it counts as changed, and its next version says what the file says.
-                digest = file.digest if _came_of(record, parsed) else b""
+                digest = file.digest if _may_come_from_file(record, parsed) else b""
                 source = Source(replace(file, digest=digest), record.item_id, record.id)
-                self.found.append(source)
+                self.matched_sources.append(source)
                 return source
         return None
 
-    def caught_up(
+    def advance_source(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, parsed: ParsedContent
     ) -> Source:
         """Link a changed file to a later version of its item that already has the file's new content.
@@ -79,59 +83,66 @@ class ReturnedItems:
         if source.digest == file.digest or source.path != file.path:
             return source
         state = state_of(db, source.item)
-        if (not self._may_forget and state.circle is None) or state.heads == (source.record,):
+        if (not self._may_lack_sources and state.circle is None) or state.heads == (source.record,):
             return source
-        found = [one.record for one in versions(db, source.item) if one.shown]
-        ancestry = Ancestry({one.id: one.replaces for one in found})
-        earlier, sizes = ancestry.upto([source.record]), content_sizes(parsed)
+        shown_versions = [stored.record for stored in versions(db, source.item) if stored.shown]
+        ancestry = Ancestry({version.id: version.replaces for version in shown_versions})
+        ancestor_ids, sizes = ancestry.upto([source.record]), possible_sizes(parsed)
         # Where edits are kept, a merge has replaced the file's version at once.
-        is_joint = merges_edits(db, source.item)
-        is_alike = _says_the_same if source.file.content == file.content else _came_of
-        for one in found:
-            payload, is_head = body_of(one).payload, one.id in state.heads
-            if one.id in earlier or payload is None or payload.size not in sizes or not is_alike(one, parsed):
+        is_merging = merges_edits(db, source.item)
+        matches_metadata = _has_same_metadata if source.file.content == file.content else _may_come_from_file
+        for version in shown_versions:
+            payload, is_head = body_of(version).payload, version.id in state.heads
+            if (
+                version.id in ancestor_ids
+                or payload is None
+                or payload.size not in sizes
+                or not matches_metadata(version, parsed)
+            ):
                 continue
-            is_own = self._may_forget and one.author == self._me
-            is_known = (is_own and self._is_shared and (is_head or is_joint)) or (
-                (is_own or is_head or body_of(one).source is not None)
-                and source.record in ancestry.upto([one.id])
+            is_own = self._may_lack_sources and version.author == self._me
+            is_eligible = (is_own and self._has_other_devices and (is_head or is_merging)) or (
+                (is_own or is_head or body_of(version).source is not None)
+                and source.record in ancestry.upto([version.id])
             )
-            if is_known and has_content(one, parsed):
-                self.found.append(Source(file, source.item, one.id))
-                return self.found[-1]
+            if is_eligible and has_content(version, parsed):
+                self.matched_sources.append(Source(file, source.item, version.id))
+                return self.matched_sources[-1]
         return source
 
-    def _with(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
+    def _find_candidates(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
         """List the user's unmatched versions that have this content size and file name."""
-        for row in self._rows.pop(size, ()):
-            held = get_row(db, row)
-            if held is not None and isinstance(held.record.body, Item):
-                self._named.setdefault(_place_of(held.record), []).append(held.record)
-        return self._named.get((size, name), [])
+        for row in self._rows_by_size.pop(size, ()):
+            stored = get_row(db, row)
+            if stored is not None and isinstance(stored.record.body, Item):
+                self._by_size_and_name.setdefault(_size_and_name(stored.record), []).append(stored.record)
+        return self._by_size_and_name.get((size, name), [])
 
 
-def may_forget_files(db: sqlite3.Connection) -> bool:
+def may_lack_sources(db: sqlite3.Connection) -> bool:
     """Tell whether the user may have published files that this database has no record of."""
     return recovery_progress(db) is not None or last_rollback(db) is not None or shares_state(db)
 
 
-def _came_of(record: Record, parsed: ParsedContent) -> bool:
+def _may_come_from_file(record: Record, parsed: ParsedContent) -> bool:
     """Tell whether a version could have been imported from a file, judging by metadata such as the tags.
 
     The content is not compared. The version may have more tags than the file.
     """
     item = body_of(record)
-    return _says_the_same(record, parsed) or (item.source is not None and set(parsed.tags) <= set(item.tags))
+    return _has_same_metadata(record, parsed) or (
+        item.source is not None and set(parsed.tags) <= set(item.tags)
+    )
 
 
-def _place_of(record: Record) -> tuple[int, str | None]:
+def _size_and_name(record: Record) -> tuple[int, str | None]:
     item = record.body
     if not isinstance(item, Item) or item.payload is None:
         raise TypeError(f"a {record.kind} without a content")
     return item.payload.size, item.name
 
 
-def _says_the_same(record: Record, parsed: ParsedContent) -> bool:
+def _has_same_metadata(record: Record, parsed: ParsedContent) -> bool:
     item = record.body
     if isinstance(item, Item) and item.payload is not None and not is_text(item.payload):
         # Its title and text come from the content, which is the same.
@@ -149,4 +160,4 @@ def has_content(record: Record, parsed: ParsedContent) -> bool:
     item = record.body
     if not isinstance(item, Item) or (payload := item.payload) is None:
         return False
-    return any(is_content_of(parsed, payload, traces=traces) for traces in (False, True))
+    return any(is_content_of(parsed, payload, verbatim=traces) for traces in (False, True))

@@ -19,17 +19,17 @@ def folder_of(db: sqlite3.Connection, item: Cid) -> str:
     return TOP if place is None else place.path or TOP
 
 
-def note_of(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+def find_embedding_note(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
     """Find a note that embeds an attachment, preferring one by the same author."""
     place = place_of(db, item)
     if place is None or not place.is_attached:
         return None
     notes = backlinks(db, item, most=_MAX_LINKING_NOTES)
-    return min(notes, key=lambda one: one.record.author != place.owner, default=None)
+    return min(notes, key=lambda note: note.record.author != place.owner, default=None)
 
 
 def parent_note(db: sqlite3.Connection, item: Cid) -> ParentNote | None:
-    note = note_of(db, item)
+    note = find_embedding_note(db, item)
     if note is None or not isinstance(note.record.body, Item):
         return None
     return ParentNote(cid_text(note.record.item_id), note.record.body.title)

@@ -15,7 +15,7 @@ from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.recognised import POSITIONS_PER_PAGE, SCAN, RecognisedText, recognition_kind_of
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.advice import RECOGNISE_AGAIN
-from pknd.library.links.joined_files import is_transcript, joined_files
+from pknd.library.links.companion_files import companion_files, is_transcript
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import drops_of
@@ -23,8 +23,8 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_o
 from pknd.storage.store.records.recognised import has_content_of, stored_words
 from pknd.storage.store.records.versions import records_of
 
-ERASED = "an admin has erased words or comments of it, so only a new upload is recognised"
-NEEDS_YES = (
+ERASED_MESSAGE = "an admin has erased words or comments of it, so only a new upload is recognised"
+NEEDS_CONSENT_MESSAGE = (
     "an admin has erased words in its team, so reading it needs your yes;"
     f' choose "Recognise again" on its page, or name it to `{RECOGNISE_AGAIN}`'
 )
@@ -35,23 +35,34 @@ def _may_erase_words(drop: Drop) -> bool:
     return drop.ended != ENDED_MOVED and (drop.about is None or bool(drop.cleaned))
 
 
-def _versions_with_content(db: sqlite3.Connection, version: Record) -> list[StoredRecord]:
-    return [held for held in records_of(db, version.item_id) if has_content_of(db, held.record.id, version)]
+def _versions_with_same_content(db: sqlite3.Connection, version: Record) -> list[StoredRecord]:
+    return [
+        stored for stored in records_of(db, version.item_id) if has_content_of(db, stored.record.id, version)
+    ]
 
 
-def _erased_before_move(db: sqlite3.Connection, item: Cid) -> bool:
-    return any(_may_erase_words(drop) for old in earlier_items(db, item) for drop in drops_of(db, old))
+def _was_erased_before_move(db: sqlite3.Connection, item: Cid) -> bool:
+    return any(
+        _may_erase_words(drop) for earlier_id in earlier_items(db, item) for drop in drops_of(db, earlier_id)
+    )
 
 
-def has_lost_words(db: sqlite3.Connection, version: Record) -> bool:
+def may_have_erased_words(db: sqlite3.Connection, version: Record) -> bool:
     """Tell whether recognised words of a content may have been erased. No record says which were."""
     if any(part.erasures for part in stored_words(db, version).parts):
         return True
-    if has_content_of(db, version.item_id, version) and _erased_before_move(db, version.item_id):
+    if has_content_of(db, version.item_id, version) and _was_erased_before_move(db, version.item_id):
         return True
     drops = list(filter(_may_erase_words, drops_of(db, version.item_id)))
-    same = {held.record.id: held.record.time for held in _versions_with_content(db, version)} if drops else {}
-    return any(drop.about in same or drop.record.time >= min(same.values(), default=0) for drop in drops)
+    version_times = (
+        {stored.record.id: stored.record.time for stored in _versions_with_same_content(db, version)}
+        if drops
+        else {}
+    )
+    return any(
+        drop.about in version_times or drop.record.time >= min(version_times.values(), default=0)
+        for drop in drops
+    )
 
 
 def has_erasure(db: sqlite3.Connection, version: Record, words: RecognisedText) -> bool:
@@ -59,20 +70,20 @@ def has_erasure(db: sqlite3.Connection, version: Record, words: RecognisedText) 
     return (
         any(part.erasures for part in words.parts)
         or any(map(_may_erase_words, drops_of(db, version.item_id)))
-        or _erased_before_move(db, version.item_id)
+        or _was_erased_before_move(db, version.item_id)
     )
 
 
-def has_transcript(db: sqlite3.Connection, held: StoredRecord) -> bool:
-    return any(map(is_transcript, joined_files(db, held)))
+def has_transcript(db: sqlite3.Connection, stored: StoredRecord) -> bool:
+    return any(map(is_transcript, companion_files(db, stored)))
 
 
-def refusal_of(db: sqlite3.Connection, held: StoredRecord, words: RecognisedText) -> str | None:
-    if has_erasure(db, held.record, words):
-        return ERASED
-    if not any(uncorrected(words, recognition_kind_of(held.record))):
+def repeat_refusal_reason(db: sqlite3.Connection, stored: StoredRecord, words: RecognisedText) -> str | None:
+    if has_erasure(db, stored.record, words):
+        return ERASED_MESSAGE
+    if not any(uncorrected_ranges(words, recognition_kind_of(stored.record))):
         return "a new reading would undo the corrections of its words"
-    return "it has a transcript" if has_transcript(db, held) else None
+    return "it has a transcript" if has_transcript(db, stored) else None
 
 
 class TeamErasures:
@@ -85,54 +96,62 @@ class TeamErasures:
     def _drops(self) -> list[StoredRecord]:
         query = f"SELECT {COLUMNS} FROM record WHERE kind = ? AND understood AND instr(audience, '/')"  # noqa: S608
         drops = map(held_of_row, self._db.execute(query, (DROP,)))
-        return [held for held in drops if _may_erase_words(read_drop(held.record))]
+        return [drop for drop in drops if _may_erase_words(read_drop(drop.record))]
 
     @property
     def digest(self) -> str:
         """A text that changes with each further erasure."""
-        return _digest(self._drops).hex() or "none"
+        return _digest_drops(self._drops).hex() or "none"
 
-    def after(self, version: Record) -> bytes:
+    def digest_after(self, version: Record) -> bytes:
         """Make a digest of the erasures that may be later than a file; empty if there are none."""
         first = get(self._db, version.item_id)
-        earlier = [get(self._db, old) for old in body_of(first.record if first else version).was]
+        earlier = [
+            get(self._db, earlier_id) for earlier_id in body_of(first.record if first else version).was
+        ]
         if None in earlier:
             # A moved file does not tell its age, or the team that it came from.
-            return _digest(self._drops)
+            return _digest_drops(self._drops)
         known = list(filter(None, (first, *earlier)))
-        teams = {self._team(record) for record in (version, *(held.record for held in known))}
+        teams = {self._team_of(record) for record in (version, *(stored.record for stored in known))}
         if not any("/" in (team or "") for team in teams):
             return b""
-        drops = [drop for drop in self._drops if self._team(drop.record) in teams]
-        return _digest(_later(drops, known) if first else drops)
+        drops = [drop for drop in self._drops if self._team_of(drop.record) in teams]
+        return _digest_drops(_drops_after(drops, known) if first else drops)
 
     def is_new_upload(self, version: Record) -> bool:
         """Tell whether a file got its content in a version that is later than its team's erasures."""
-        same = _versions_with_content(self._db, version)
-        drops = [drop for drop in self._drops if self._team(drop.record) == self._team(version)]
+        same_content = _versions_with_same_content(self._db, version)
+        drops = [drop for drop in self._drops if self._team_of(drop.record) == self._team_of(version)]
         # A dropped predecessor may have had the same content.
-        earlier = [get(self._db, old) for held in same for old in held.record.replaces]
-        return all(held.record.item for held in same) and None not in earlier and not _later(drops, same)
+        earlier = [
+            get(self._db, earlier_id) for stored in same_content for earlier_id in stored.record.replaces
+        ]
+        return (
+            all(stored.record.item for stored in same_content)
+            and None not in earlier
+            and not _drops_after(drops, same_content)
+        )
 
-    def _team(self, record: Record) -> str | None:
+    def _team_of(self, record: Record) -> str | None:
         return followed_team(self._view.circles.get(record.audience or "")) or record.audience
 
 
-def _later(drops: Iterable[StoredRecord], versions: Sequence[StoredRecord]) -> list[StoredRecord]:
+def _drops_after(drops: Iterable[StoredRecord], versions: Sequence[StoredRecord]) -> list[StoredRecord]:
     # Either clock may be wrong, so the order of arrival counts too.
     return [
         drop
         for drop in drops
-        if any(held.record.time <= drop.record.time or held.rowid < drop.rowid for held in versions)
+        if any(version.record.time <= drop.record.time or version.rowid < drop.rowid for version in versions)
     ]
 
 
-def _digest(drops: Iterable[StoredRecord]) -> bytes:
+def _digest_drops(drops: Iterable[StoredRecord]) -> bytes:
     ids = sorted(drop.record.id for drop in drops)
     return blake2b(b"".join(ids), digest_size=16).digest() if ids else b""
 
 
-def uncorrected(words: RecognisedText, kind: str | None) -> Iterator[tuple[int, int | None]]:
+def uncorrected_ranges(words: RecognisedText, kind: str | None) -> Iterator[tuple[int, int | None]]:
     """Yield the stretches without corrections. Two readings number a page's paragraphs differently."""
     unit, start = POSITIONS_PER_PAGE if kind == SCAN else 1, 0
     for part in words.parts:

@@ -12,9 +12,9 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.links.resolved import described_targets
-from pknd.library.links.tables import missing_in, targets_in
-from pknd.library.links.titles import linking_by_name
+from pknd.library.links.resolved import describe_targets
+from pknd.library.links.tables import missing_page_links, targets_in
+from pknd.library.links.titles import backlinks_by_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import Changes, Topic
 from pknd.storage.store.records.audience_changes import present_id
@@ -23,7 +23,7 @@ from pknd.storage.store.records.lookup import get, get_row
 from pknd.storage.store.records.overview import linking_rows, names_version
 from pknd.storage.store.records.states import current_version
 
-_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
+_INVALIDATING_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
 """The kinds of store change that can alter where a link leads."""
 _MAX_BACKLINKS_BY_NAME = 5_000
 _LINK_CHARS = 500
@@ -31,7 +31,7 @@ _LINK_CHARS = 500
 
 
 @value_class
-class Outgoing:
+class OutgoingLinks:
     """A text's outgoing links: the linked items, the target of each link, and links to missing pages."""
 
     links: tuple[str, ...]
@@ -41,7 +41,7 @@ class Outgoing:
 
 
 @value_class
-class Incoming:
+class IncomingLinks:
     """One page of an item's backlinks, their total `count`, and excerpts of the item by non-strangers."""
 
     backlinks: tuple[Reference, ...]
@@ -50,7 +50,7 @@ class Incoming:
     annexes: tuple[Reference, ...]
 
 
-class Connections:
+class LinkCache:
     """Cached lookup of items' links and backlinks, for use during one API request.
 
     Create it before the database read begins, or it could cache outdated results as current.
@@ -58,9 +58,9 @@ class Connections:
 
     def __init__(self, memo: Memo, changes: Changes, view: PeopleView) -> None:
         self._memo, self._view = memo, view
-        self._stamp = changes.count(*_TOPICS)
+        self._change_count = changes.count(*_INVALIDATING_TOPICS)
 
-    def scan(self, text: str) -> tuple[str, ...]:
+    def scan_links(self, text: str) -> tuple[str, ...]:
         """List the links in a text, as written. The result is cached by the text alone."""
         slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text))
         return slot.keep(links_of(text), 2 * len(text)) if slot.value is None else slot.value
@@ -70,36 +70,45 @@ class Connections:
         slot: Slot[dict[str, Cid]] = self._slot("targets", record.id, text is None)
         if slot.value is not None:
             return slot.value
-        found = targets_in(db, record, text or "", self.scan)
-        return slot.keep(found, _LINK_CHARS * len(found))
+        targets = targets_in(db, record, text or "", self.scan_links)
+        return slot.keep(targets, _LINK_CHARS * len(targets))
 
-    def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> Outgoing:
-        slot: Slot[Outgoing] = self._slot("outgoing", record.id, text is None)
+    def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> OutgoingLinks:
+        slot: Slot[OutgoingLinks] = self._slot("outgoing", record.id, text is None)
         if slot.value is not None:
             return slot.value
-        items, own = linked_ids(db, record), cid_text(record.item_id)
-        described, targets = described_targets(db, self.targets(db, record, text), items)
-        ids, linked = tuple(map(cid_text, items)), tuple(one for one in described if one.id != own)
-        found = Outgoing(ids, linked, targets, missing_in(db, record, text or "", targets, self.scan))
-        return slot.keep(found, _LINK_CHARS * (len(ids) + len(targets) + len(found.missing)))
+        items, own_id = linked_ids(db, record), cid_text(record.item_id)
+        described, targets = describe_targets(db, self.targets(db, record, text), items)
+        ids, linked = (
+            tuple(map(cid_text, items)),
+            tuple(target for target in described if target.id != own_id),
+        )
+        outgoing = OutgoingLinks(
+            ids, linked, targets, missing_page_links(db, record, text or "", targets, self.scan_links)
+        )
+        return slot.keep(outgoing, _LINK_CHARS * (len(ids) + len(targets) + len(outgoing.missing)))
 
-    def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> Incoming:
-        slot: Slot[Incoming] = self._slot("incoming", item, page)
+    def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> IncomingLinks:
+        slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
         if slot.value is not None:
             return slot.value
         view, rows = self._view, linking_rows(db, item)
         cuttings, annexes = [], []
-        for record, body in _items(db, list(rows.values())[:PAGE_LENGTH]):
-            is_near = record.audience in view.circles or record.author == view.me
-            if body.annex and is_near and present_id(db, body.annex) == item:
+        for record, body in _load_items(db, list(rows.values())[:PAGE_LENGTH]):
+            is_own_or_team = record.audience in view.circles or record.author == view.me
+            if body.annex and is_own_or_team and present_id(db, body.annex) == item:
                 annexes.append(Reference(cid_text(record.item_id), body.title, author=did_key(record.author)))
                 del rows[record.item_id]
             elif _is_cut_from(db, body, item) and view.distance(record.author, record.audience) is not None:
-                cuttings.append(_cutting(record.item_id, body.title, record.author, view))
+                cuttings.append(_describe_cutting(record.item_id, body.title, record.author, view))
                 del rows[record.item_id]
-        cut = {one.id for one in cuttings}
-        by_name = linking_by_name(db, item, most=_MAX_BACKLINKS_BY_NAME)
-        rows |= {one.record.item_id: one.rowid for one in by_name if cid_text(one.record.item_id) not in cut}
+        cutting_ids = {cutting.id for cutting in cuttings}
+        by_name = backlinks_by_name(db, item, limit=_MAX_BACKLINKS_BY_NAME)
+        rows |= {
+            linking.record.item_id: linking.rowid
+            for linking in by_name
+            if cid_text(linking.record.item_id) not in cutting_ids
+        }
         backlinks = tuple(
             Reference(
                 cid_text(record.item_id),
@@ -108,29 +117,35 @@ class Connections:
                 and record.audience not in view.left,
                 author=did_key(record.author),
             )
-            for record, body in _items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
+            for record, body in _load_items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
         )
-        found = Incoming(backlinks, len(rows), tuple(cuttings), tuple(annexes))
-        return slot.keep(found, _LINK_CHARS * (len(backlinks) + len(cuttings)))
+        incoming = IncomingLinks(backlinks, len(rows), tuple(cuttings), tuple(annexes))
+        return slot.keep(incoming, _LINK_CHARS * (len(backlinks) + len(cuttings)))
 
     def _slot(self, *key: Hashable) -> Slot[Any]:
-        return self._memo.slot(key, stamp=self._stamp)
+        return self._memo.slot(key, stamp=self._change_count)
 
 
-def origin_of(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:
+def describe_origin(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:
     """Describe the item from which an excerpt was taken. Return None if no such item is stored."""
     if item.derived_from is None:
         return None
     # The version that was cut may be missing; then another one names the item.
-    held = get(db, item.derived_from) or current_version(db, (*item.links, item.derived_from)[0])
-    if held is None or not isinstance(held.record.body, Item):
+    original = get(db, item.derived_from) or current_version(db, (*item.links, item.derived_from)[0])
+    if original is None or not isinstance(original.record.body, Item):
         return None
-    return _cutting(held.record.item_id, held.record.body.title, held.record.author, view)
+    return _describe_cutting(
+        original.record.item_id, original.record.body.title, original.record.author, view
+    )
 
 
-def _items(db: sqlite3.Connection, rows: list[int]) -> list[tuple[Record, Item]]:
-    found = (get_row(db, row) for row in rows)
-    return [(one.record, one.record.body) for one in found if one and isinstance(one.record.body, Item)]
+def _load_items(db: sqlite3.Connection, rows: list[int]) -> list[tuple[Record, Item]]:
+    records = (get_row(db, row) for row in rows)
+    return [
+        (stored.record, stored.record.body)
+        for stored in records
+        if stored and isinstance(stored.record.body, Item)
+    ]
 
 
 def _is_cut_from(db: sqlite3.Connection, body: Item, origin: Cid) -> bool:
@@ -139,6 +154,6 @@ def _is_cut_from(db: sqlite3.Connection, body: Item, origin: Cid) -> bool:
     )
 
 
-def _cutting(item: Cid, title: str, author: AuthorId, view: PeopleView) -> Cutting:
+def _describe_cutting(item: Cid, title: str, author: AuthorId, view: PeopleView) -> Cutting:
     name, claimed = view.name(author)
     return Cutting(cid_text(item), title, did_key(author), name, claimed, own=author == view.me)
