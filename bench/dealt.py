@@ -27,8 +27,8 @@ from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.catalogue import Catalogue
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import ItemFilter
 
 NOW = 1_790_000_000_000
 TOP = 10
@@ -77,7 +77,7 @@ class Person:
             nonce = number.to_bytes(NONCE_BYTES, "big")
             sealed = seal_record(record, epoch=_EPOCH, key=self.device_key, nonce=nonce)
             outcome = ingest(db, sealed, inner=record, now=NOW)
-        if outcome.status not in (Status.ADDED, Status.KNOWN):
+        if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
             raise RuntimeError("a summary was refused")
 
 
@@ -92,9 +92,9 @@ class Share:
     def scores(self, text: str, weight: float) -> dict[Cid, float]:
         """The best of the share, on the scale of an asker whose term weights add up to `weight`."""
         matcher = MatcherFactory().for_subset(
-            self.db, self.catalogue.subset(self.db, lambda _: True), no_text
+            self.db, self.catalogue.readable_subset(self.db, lambda _: True), no_text
         )
-        wanted = Filter(now=NOW)
+        wanted = ItemFilter(now=NOW)
         found = matcher.match(matcher.parse_query(text, wanted, TOP, as_typed=True), wanted, TOP)
         return {
             hit.stored.record.id: relevance_to_score(

@@ -30,7 +30,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.social.people.founding_records import founding_records
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
 from tests.support.harness import Node
@@ -79,7 +79,7 @@ def fill(home: Path, people: int = PEOPLE) -> None:
     store._close()
 
 
-def _people(now: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
+def _people(now: int) -> Iterator[tuple[list[IncomingRecord], AuthorId]]:
     _, held = texts()
     chance = random.Random(3)
     bodies = sorted(held.values())
@@ -87,7 +87,7 @@ def _people(now: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
         key, device = Ed25519Key.from_seed(chance.randbytes(32)), Ed25519Key.from_seed(chance.randbytes(32))
         author = AuthorId(key.public)
         body = Device(DeviceId(device.public), f"{number}", countersign_device(author, device, now))
-        arrivals = [Arrival(sign_record(author=author, key=key, time=now, kind="device", body=body))]
+        arrivals = [IncomingRecord(sign_record(author=author, key=key, time=now, kind="device", body=body))]
         for _ in range(RECORDS // PEOPLE):
             title, _, text = chance.choice(bodies).partition("\n")
             more = chance.choice(bodies)[:300]
@@ -101,7 +101,7 @@ def _people(now: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
             )
             moment = now - chance.randrange(700 * _DAY_MS)
             arrivals.append(
-                Arrival(sign_record(author=author, key=device, time=moment, kind="note", body=item))
+                IncomingRecord(sign_record(author=author, key=device, time=moment, kind="note", body=item))
             )
         yield arrivals, author
 

@@ -21,7 +21,7 @@ from pkn_protocol.text.indexed import IndexedText, index_text
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.text.whole import read_stems
 from pknd.storage.store.contents.blocks import put_payloads
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
 
@@ -64,24 +64,28 @@ def _analyse(text: str) -> _Text:
 
 def _write(
     chance: random.Random, texts: Sequence[_Text], vouched: Sequence[AuthorId], now: int
-) -> Iterator[tuple[Arrival, str]]:
+) -> Iterator[tuple[IncomingRecord, str]]:
     """Make the records of a new person, each with its text if the home has that."""
     key, device = (Ed25519Key.from_seed(chance.randbytes(32)) for _ in range(2))
     author, began = AuthorId(key.public), now - _YEARS_MS
     sign = partial(sign_record, author=author, key=device, time=began)
     laptop = Device(DeviceId(device.public), "laptop", countersign_device(author, device, began))
-    yield Arrival(sign(key=key, kind="device", body=laptop)), ""
-    yield Arrival(sign(kind="profile", body=Profile(f"Friend {author.hex()[:6]}"))), ""
+    yield IncomingRecord(sign(key=key, kind="device", body=laptop)), ""
+    yield IncomingRecord(sign(kind="profile", body=Profile(f"Friend {author.hex()[:6]}"))), ""
     for person in vouched:
-        yield Arrival(sign(kind="vouch", body=Vouch(person))), ""
+        yield IncomingRecord(sign(kind="vouch", body=Vouch(person))), ""
     ids: list[Cid] = []
     for number, (text, item, indexed) in enumerate(texts, 1):
         unique = f"{text}\n\n{chance.random()}"
         body = replace(item, payload=text_payload(unique), links=() if number % 5 else (chance.choice(ids),))
         record = sign(kind="note", body=body, time=began + chance.randrange(_YEARS_MS))
         ids.append(record.id)
-        yield (Arrival(record, text=indexed, complete=True), unique) if number % 50 else (Arrival(record), "")
+        yield (
+            (IncomingRecord(record, text=indexed, complete=True), unique)
+            if number % 50
+            else (IncomingRecord(record), "")
+        )
     for note in ids[::20]:
         comment = Comment(note, f"Compare pkn:{cid_text(chance.choice(ids))}")
         for kind, remark in ("comment", comment), ("rating", Rating(note, 1)), ("share", Share(note)):
-            yield Arrival(sign(kind=kind, body=remark, item=note, time=now)), ""
+            yield IncomingRecord(sign(kind=kind, body=remark, item=note, time=now)), ""

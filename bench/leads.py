@@ -31,7 +31,7 @@ from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import lead_counts
 from pknd.storage.store.records.retention import database_bytes
 from pknd.storage.store.social.people import set_opinion
@@ -99,7 +99,7 @@ async def _make_friends(carla: Inside, people: int, each: int) -> None:
 
     def store(db: sqlite3.Connection, records: Sequence[Record], texts: Mapping[Cid, bytes]) -> None:
         set_opinion(db, records[0].author, Trust.TRUSTED, None, now)
-        ingest_many(db, [Arrival(record) for record in records], now=now)
+        ingest_many(db, [IncomingRecord(record) for record in records], now=now)
         # Without the texts Carla would keep asking for them, and no hour would be idle.
         put_payloads(db, carla.env.store.files, texts)
 
@@ -127,7 +127,7 @@ async def _await_summaries(home: Inside, count: int) -> None:
     async def have_come() -> bool:
         return (await store.read(lead_counts)).items >= count
 
-    if not await store.changes.until(have_come, Topic.ITEMS, seconds=_SYNC_SECONDS, gather=1):
+    if not await store.changes.wait_until(have_come, Topic.ITEMS, seconds=_SYNC_SECONDS, gather=1):
         raise TimeoutError(f"only {await store.read(lead_counts)} have arrived")
 
 

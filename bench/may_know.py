@@ -35,7 +35,7 @@ from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import fingerprint
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.models import english_model
 
 _XQUAD = "xquad-en-en"
@@ -135,8 +135,10 @@ class _Vectors:
     def store(self, db: sqlite3.Connection, texts: Mapping[Cid, str]) -> Callable[[str], QueryEmbedding]:
         """Store the vectors of a home's notes. Return the maker of its questions."""
         embeddings.choose_model(db, self._fingerprint)
-        queue = embeddings.waiting(db, len(texts))
-        embeddings.put(db, [(waiting, self._of_text(texts[Cid(waiting.id)]), b"") for waiting in queue])
+        queue = embeddings.next_queued(db, len(texts))
+        embeddings.put_vectors(
+            db, [(waiting, self._of_text(texts[Cid(waiting.id)]), b"") for waiting in queue]
+        )
         width = len(self._of_question(""))
         index = VectorIndex(self._fingerprint, width)
         # Suggestions have a fixed threshold.
@@ -195,7 +197,7 @@ def _suggester(
     meaning_of = vectors.store(db, texts) if vectors else lambda _: None
 
     def suggest(question: str) -> list[str]:
-        wanted = Filter(now=NOW)
+        wanted = ItemFilter(now=NOW)
         hits = find_answering_notes(
             db, IndexReader(db), question, "en", wanted, lambda _: True, meaning_of(question)
         )

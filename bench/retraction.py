@@ -22,9 +22,9 @@ import psutil
 
 from bench.report import Figure
 from pkn_protocol.records.ids import raw_cid
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_blocks
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.records.lookup import store_counts
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 
@@ -71,7 +71,7 @@ async def measure(home: Path, megabytes: int) -> dict[str, object]:
             raise TimeoutError("the traces are not gone")
         number += 1
         note = anna.note(f"Note {number}", time=NOW + number)
-        reads.append(await _milliseconds(lambda: store.read(counts)))
+        reads.append(await _milliseconds(lambda: store.read(store_counts)))
         writes.append(await _milliseconds(lambda n=note: store.write(lambda db: ingest(db, n, now=NOW))))  # type: ignore[misc]
         peak = max(peak, process.memory_info().rss)
         # As long as writes come one after the other, nothing else is done.
@@ -91,7 +91,7 @@ async def _milliseconds(act: Callable[[], Awaitable[object]]) -> float:
 async def _fill(store: Store, person: Person, megabytes: int) -> None:
     """Notes with texts of invented bytes, in rows of the database."""
     chance = random.Random(1)
-    texts = megabytes * 1_000_000 // IN_ROW_BYTES
+    texts = megabytes * 1_000_000 // MAX_IN_ROW_BYTES
 
     def notes(db: sqlite3.Connection) -> None:
         person.join(db)
@@ -99,7 +99,7 @@ async def _fill(store: Store, person: Person, megabytes: int) -> None:
             ingest(db, person.note(f"Note {number}", time=NOW + number), now=NOW)
 
     def blocks(db: sqlite3.Connection, first: int) -> None:
-        made = [chance.randbytes(IN_ROW_BYTES) for _ in range(min(_BATCH, texts - first))]
+        made = [chance.randbytes(MAX_IN_ROW_BYTES) for _ in range(min(_BATCH, texts - first))]
         put_blocks(db, store.files, [(raw_cid(block), block, 1 + first % _NOTES) for block in made])
 
     await store.write(notes)

@@ -70,7 +70,7 @@ class Daemon:
             async with asyncio.TaskGroup() as tasks, serving(storage.home, faces.services):
                 running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]
                 await faces.start()
-                env.store.look_through()
+                env.store.start_damage_check()
                 log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
                 await self._stop.wait()
                 for task in running:

@@ -27,7 +27,7 @@ from pknd.base.crashes import traced
 from pknd.base.errors import DomainError, summarised
 from pknd.base.log import LogFormat
 from pknd.base.version import VERSION
-from pknd.storage.backup.placement import finish_placing, has_next
+from pknd.storage.backup.placement import finish_restore, has_staged_home
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import SETTINGS
 from pknd.storage.home import Home, open_home
@@ -68,7 +68,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
         lock = HomeLock(home.folder)
         try:
             system.delete(home.folder / FAILURE_NAME)
-            finish_placing(home.folder)
+            finish_restore(home.folder)
             if seed is not None:
                 _recover(home, seed, new_key=given.new_key)
             config = ConfigFile(home.config, _settings(given))
@@ -117,12 +117,12 @@ def _serve(run: Run, config: ConfigFile, home: Home, settings: dict[str, str]) -
         _remember_start(home, settings)
         deadline = _exit_timer()
         is_signalled = _run_on_loop(_supervised(run, config, home, deadline))
-        if is_signalled or not has_next(home.folder):
+        if is_signalled or not has_staged_home(home.folder):
             return
         deadline.cancel()
         # Windows moves no file that an unreachable object still holds open.
         gc.collect()
-        finish_placing(home.folder)
+        finish_restore(home.folder)
         # The name on the command line was that of the earlier identity.
         settings = {key: text for key, text in settings.items() if key != "name"} | {"web": "true"}
         config = ConfigFile(home.config, settings)
@@ -135,17 +135,17 @@ def _run_on_loop(work: Coroutine[object, None, object]) -> object:
 
 def _read_words() -> bytes:
     """Read the author's secret from 24 words on standard input. Raises WrongWords."""
-    from pknd.storage.keys.words import seed_of_words
+    from pknd.storage.keys.words import seed_from_words
 
-    return seed_of_words(sys.stdin.read(_MAX_INPUT_CHARS))
+    return seed_from_words(sys.stdin.read(_MAX_INPUT_CHARS))
 
 
 def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
     from pknd.storage.keys.secrets import recover_keys
-    from pknd.storage.store.engine.database import owner_of
+    from pknd.storage.store.engine.database import read_database_owner
 
     in_use = home.database.exists()
-    owner = owner_of(home.database) if in_use else None
+    owner = read_database_owner(home.database) if in_use else None
     recover_keys(
         home.keys, seed, random_bytes=machine.random_bytes, in_use=in_use, owner=owner, new_key=new_key
     )

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pkn_cli import offline
-from pknd.storage.config.settings import read_file
+from pknd.storage.config.settings import read_config_file
 from pknd.storage.store.engine.lock import HomeLock
 from tests.cli.conftest import Run
 
@@ -24,7 +24,7 @@ def test_settings_are_changed_on_disk_where_no_daemon_runs(run: Run, home: Path)
     assert run("config", "get", "mdns").stdout == "false\n"
     assert run("config", "unset", "mdns").stdout == "mdns = true\n"
     assert (home / "config.toml").read_text().startswith("# mine\n")
-    assert read_file(home / "config.toml") == {"listen": "127.0.0.1:0", "name": "-Ada"}
+    assert read_config_file(home / "config.toml") == {"listen": "127.0.0.1:0", "name": "-Ada"}
     listed = json.loads(run("config", "list", "--json").stdout)["settings"]
     assert {one["key"]: one["source"] for one in listed}["listen"] == "file"
 
@@ -36,7 +36,7 @@ def test_settings_behind_a_link_stay_there(run: Run, home: Path, tmp_path: Path)
     (home / "config.toml").symlink_to(mine)
     assert run("config", "set", "name", "Ada").exit_code == 0
     assert (home / "config.toml").is_symlink()
-    assert read_file(mine) == {"mdns": "false", "name": "Ada"}
+    assert read_config_file(mine) == {"mdns": "false", "name": "Ada"}
 
 
 def test_what_cannot_be_is_refused_as_by_a_daemon(run: Run, home: Path) -> None:

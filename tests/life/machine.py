@@ -9,7 +9,7 @@ from typing import Any
 
 import pkn_client
 from pkn_cli.client import path_of
-from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.engine.backups import list_backups
 from tests.life.model import PERSON_AT, TEAM, Audience, Item, Role, Text
 from tests.support.harness import Node, wait_for
 
@@ -104,7 +104,7 @@ class Machine(Node):
 
     def damage_and_repair(self, table: str) -> None:
         """Destroy the root page of a table, and repair the home. The daemon is off afterwards."""
-        wait_for("a copy of the database", lambda: bool(backups(self.home)))
+        wait_for("a copy of the database", lambda: bool(list_backups(self.home)))
         self.stop()
         [(offset,)] = self.asked_of_disk(
             "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = ?", table

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.engine.backups import list_backups
 from tests.life.world import World
 from tests.support.harness import running, trust_each_other, wait_for
 
@@ -26,8 +26,8 @@ def test_notes_under_a_lost_key_come_back_and_an_old_key_is_not_used_again(tmp_p
             anna.connect(friend)
             trust_each_other(anna, friend)
         anna.publish("Kale")
-        wait_for("the note and a copy", lambda: bool(dario.find("kale") and backups(anna.home)))
-        for copy in backups(anna.home):
+        wait_for("the note and a copy", lambda: bool(dario.find("kale") and list_backups(anna.home)))
+        for copy in list_backups(anna.home):
             with closing(sqlite3.connect(copy)) as new, closing(sqlite3.connect(anna.home / "pkn.db")) as db:
                 db.backup(new)
         anna.ask("POST", "people", dario.key, "untrust")

@@ -17,8 +17,8 @@ from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pknd.finding.search.matching.background_indexing import analyse_pending_comments, index_comments
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.rows import parts
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.rows import slice_into_batches
 from tests.sim.people import make_ties
 from tests.sim.settings import Settings
 from tests.support.people import NOW, Person
@@ -146,10 +146,10 @@ class Town:
         return person.record("note", Item(title, (tag,), "en", sketch=sketch, payload=text_payload(text)))
 
     def _take(self, records: Iterator[Record] | Sequence[Record]) -> None:
-        for part in parts(list(records), 10_000):
+        for part in slice_into_batches(list(records), 10_000):
             self.db.execute("BEGIN")
             for record in part:
-                assert ingest(self.db, record, now=NOW).status is Status.ADDED
+                assert ingest(self.db, record, now=NOW).status is IngestStatus.ADDED
             while comments := analyse_pending_comments(self.db):
                 index_comments(self.db, comments)
             self.db.execute("COMMIT")

@@ -22,9 +22,9 @@ from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.library.remarks.views import describe_comments
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.versions import set_near_authors
 from pknd.storage.store.social.people import set_opinion
 from tests.search.crowd import Size, Town
 from tests.support.people import NOW
@@ -47,7 +47,7 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
     """The first results that somebody gets for each of some questions."""
     db, view = town.db, town.view(number)
     db.execute("BEGIN")
-    set_near(db, view.distances)
+    set_near_authors(db, view.distances)
     db.execute("DELETE FROM person")
     for author in town.trusted[number]:
         set_opinion(db, author, "trusted", None, NOW)
@@ -57,7 +57,7 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
     found = []
     for question in questions:
         words, typed = split_filters(question)
-        query, wanted = parse_query(words, {"en"}), Filter(typed.tags, now=NOW)
+        query, wanted = parse_query(words, {"en"}), ItemFilter(typed.tags, now=NOW)
         statistics = statistics_of(db, query, index, left_out)
         hits = search_index(
             db,

@@ -20,8 +20,8 @@ from pknd.finding.search.matching.local import LocalHit, search_index, statistic
 from pknd.finding.search.presenting.item_passages import select_passage
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter, StoredRecord
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from tests.support.people import NOW, Person
 
 NOTES = Path(__file__).parent / "notes"
@@ -58,7 +58,7 @@ def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]
                 record = ANNA.record(
                     "note", Item(title, lang=lang, sketch=sketch, payload=text_payload(text))
                 )
-                assert ingest(opened, record, now=NOW).status is Status.ADDED
+                assert ingest(opened, record, now=NOW).status is IngestStatus.ADDED
         yield opened
 
 
@@ -76,7 +76,7 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
         db,
         query,
         statistics,
-        Filter(now=NOW),
+        ItemFilter(now=NOW),
         limit=10,
         text_of=text_of,
         distances={ANNA.author: 1},

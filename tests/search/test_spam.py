@@ -27,8 +27,8 @@ from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, make_sket
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 from tests.support.sizes import sizes
@@ -78,7 +78,7 @@ def held(tmp_path: Path) -> Iterator[Held]:
 def _take(db: sqlite3.Connection, records: Sequence[Record]) -> None:
     db.execute("BEGIN")
     for record in records:
-        assert ingest(db, record, now=NOW).status in (Status.ADDED, Status.KNOWN)
+        assert ingest(db, record, now=NOW).status in (IngestStatus.ADDED, IngestStatus.KNOWN)
     db.execute("COMMIT")
 
 
@@ -111,7 +111,7 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
         held.db,
         query,
         statistics_of(held.db, query, index, ExclusionCache().find_excluded(held.db, NEAR)),
-        Filter(now=NOW),
+        ItemFilter(now=NOW),
         limit=limit,
         text_of=lambda _db, _held: None,
         distances=NEAR,
@@ -125,7 +125,7 @@ def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
     held: Held, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Each question reads all spam, which is more than the store keeps decoded.
-    monkeypatch.setattr("pknd.storage.store.records.lookup.decoded", cache(decode_record))
+    monkeypatch.setattr("pknd.storage.store.records.lookup.decode_stored", cache(decode_record))
     questions = dict(list(held.collection.queries.items())[:: 1 if len(held.collection.queries) < 90 else 4])
     before = {number: ranked(held, text, 10) for number, text in questions.items()}
     matches = {number: len(ranked(held, text, 10_000)) for number, text in questions.items()}
@@ -171,7 +171,7 @@ def test_who_trusts_nobody_finds_long_texts_of_strangers_like_any(held: Held) ->
             held.db,
             query,
             statistics,
-            Filter(now=NOW),
+            ItemFilter(now=NOW),
             limit=10,
             text_of=lambda _db, _held: None,
             distances=near,

@@ -31,8 +31,8 @@ from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.sim.graph import FriendGraph, Friends, read_graph
 from tests.sim.node import Node
 from tests.sim.plan import WALL_START_MS
@@ -53,7 +53,7 @@ class Searches:
         self._matchers = MatcherFactory()
         records = [*(writer.written[0] for writer in world.writers), *world.notes]
         db.execute("BEGIN")
-        outcomes = ingest_many(db, [Arrival(record) for record in records], now=WALL_START_MS)
+        outcomes = ingest_many(db, [IncomingRecord(record) for record in records], now=WALL_START_MS)
         self._rows = {record.id: outcome.rowid for record, outcome in zip(records, outcomes, strict=True)}
 
     def central(self, asker: int, words: str) -> list[Cid]:
@@ -126,7 +126,7 @@ class Searches:
     def _match(self, notes: Iterable[Cid], words: str) -> Hits:
         """Find the first ten among some notes, each with its relevance."""
         subset = subset_of(self._db, [self._rows[cid] for cid in notes])
-        matcher, wanted = self._matchers.for_subset(self._db, subset, no_text), Filter(now=WALL_START_MS)
+        matcher, wanted = self._matchers.for_subset(self._db, subset, no_text), ItemFilter(now=WALL_START_MS)
         found = matcher.match(
             matcher.parse_query(words, wanted, TOP, as_typed=True), wanted, TOP, rescore=False
         )

@@ -3,13 +3,15 @@
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW
 
 
 def answered(db, words, *, limit=10, may_read=lambda group: True, withheld=None):
-    matcher = MatcherFactory(lambda: withheld or {}).for_subset(db, Catalogue().subset(db, may_read), no_text)
-    wanted = Filter(now=NOW)
+    matcher = MatcherFactory(lambda: withheld or {}).for_subset(
+        db, Catalogue().readable_subset(db, may_read), no_text
+    )
+    wanted = ItemFilter(now=NOW)
     return matcher.match(matcher.parse_query(words, wanted, limit, as_typed=False), wanted, limit).hits[
         :limit
     ]

@@ -13,7 +13,7 @@ from pknd.storage.store.store import Store
 
 def new_database(path: Path) -> sqlite3.Connection:
     copy_database(path)
-    db = open_database(path, checked_bytes=0)
+    db = open_database(path, max_checked_bytes=0)
     # Each statement outside a transaction would wait for the disk.
     db.execute("PRAGMA synchronous = OFF")
     return db

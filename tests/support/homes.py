@@ -16,7 +16,7 @@ from pknd.storage.home import Home
 from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
-from pknd.storage.store.records.remarks import REMARKS
+from pknd.storage.store.records.remarks import IS_REMARK
 from tests.support.empty_store import new_store
 from tests.support.harness import Node
 from tests.support.inside import Inside
@@ -108,7 +108,7 @@ def occupy(volume: Path) -> Path:
 
 def undo_migration(db: sqlite3.Connection) -> None:
     """Leave remarks and states as the migrations leave those of schema 8, for the next opening."""
-    db.execute(f"UPDATE record SET shown = 0 WHERE {REMARKS}")
+    db.execute(f"UPDATE record SET shown = 0 WHERE {IS_REMARK}")
     db.execute("DELETE FROM rating")
     db.execute("DELETE FROM item_state")
     db.executemany("INSERT INTO recomputation (name) VALUES (?)", [(name,) for name in RECOMPUTATIONS])

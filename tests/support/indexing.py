@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.storage.store.index.index import _add
+from pknd.storage.store.index.index import _insert_documents
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import StoredRecord
 from tests.support.people import NOW, Person
@@ -51,4 +51,4 @@ def written(person: Person, number: int, text: str, kind: str, tags: tuple[str, 
 def add_terms(db: sqlite3.Connection, documents: Sequence[IndexedTerms], langs: Sequence[str]) -> None:
     """Index documents that have no records by their terms. `langs` are their language tags."""
     heads = [(one.doc, one.length, one.public, lang) for one, lang in zip(documents, langs, strict=True)]
-    _add(db, heads, postings_of(documents))
+    _insert_documents(db, heads, postings_of(documents))

@@ -58,7 +58,7 @@ class Inside:
         keys, _ = open_keys(home.keys, random_bytes=os.urandom)
         if not (database := home.folder / DATABASE_NAME).exists():
             copy_database(database)
-        store = Store.open(home.folder, checked_bytes=self.checked_bytes, monotonic=loop.time)
+        store = Store.open(home.folder, max_checked_bytes=self.checked_bytes, monotonic=loop.time)
         self.env = Environment(home.folder, store, keys, self.now, loop.time, os.urandom)
         stop = asyncio.Event()
         self.daemon = Daemon(self.env, config, home, stop)

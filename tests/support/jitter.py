@@ -43,7 +43,7 @@ def install() -> None:
 
     for owner, name, late in (
         (ThreadPoolExecutor, "submit", submit_late),
-        (GroupWriter, "_do", _late(GroupWriter._do)),
+        (GroupWriter, "_run_jobs", _late(GroupWriter._run_jobs)),
         (asyncio.BaseEventLoop, "call_soon_threadsafe", _late(asyncio.BaseEventLoop.call_soon_threadsafe)),
     ):
         setattr(owner, name, late)

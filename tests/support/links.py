@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Record
 from pknd.daemon import Daemon
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.frames import FrameSocket
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.disk import files_with
 from tests.support.inside import Inside
 from tests.support.liar import Liar
@@ -31,7 +31,7 @@ async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Connection]:
 
 async def taken(one: Inside, record: Record) -> None:
     await settle()
-    assert one.env.store.read_now(lambda db: get(db, record.id)) is not None
+    assert one.env.store.read_blocking(lambda db: get_record(db, record.id)) is not None
 
 
 @dataclass

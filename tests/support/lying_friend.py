@@ -10,7 +10,7 @@ import sys
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import DeviceId, parse_did_key
-from pknd.storage.config.settings import DEFAULT_PORT, Listen
+from pknd.storage.config.settings import DEFAULT_PORT, ListenAddress
 from tests.support.inside import until
 from tests.support.party import Party
 
@@ -21,7 +21,7 @@ LIES = 100
 
 async def lie(device: str, author: str, *hosts: str) -> None:
     """Lie to the first peer that connects, and print how many offers it has agreed to."""
-    party = await Party(NAME).start(Listen(None, DEFAULT_PORT))
+    party = await Party(NAME).start(ListenAddress(None, DEFAULT_PORT))
     print("listening", flush=True)
     await until("a peer", lambda: bool(party.heard.wanting))
     offer = m.Offer(FALSE_PORT, hosts, tuple((host, FALSE_PORT) for host in hosts))

@@ -36,7 +36,7 @@ def key(person: Inside) -> str:
 
 
 def opinions(person: Inside) -> dict[str | None, str]:
-    held = person.env.store.read_now(people.opinions)
+    held = person.env.store.read_blocking(people.opinions)
     return {one.petname: one.trust for one in held.values()}
 
 
@@ -58,12 +58,12 @@ async def write(person: Inside, title: str, audience: str | None = None) -> str:
 def readable(person: Inside) -> set[str]:
     """Return the titles at a machine, which must have fetched all their contents unasked."""
     missing = "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
-    assert not person.env.store.read_now(lambda db: db.execute(missing).fetchall()), person.folder
+    assert not person.env.store.read_blocking(lambda db: db.execute(missing).fetchall()), person.folder
     return titles(person)
 
 
 def have_same_state(*machines: Inside) -> bool:
-    return len({frozenset(one.env.store.read_now(setting_blocks)) for one in machines}) == 1
+    return len({frozenset(one.env.store.read_blocking(setting_blocks)) for one in machines}) == 1
 
 
 async def until_read(person: Inside, *wanted: str) -> None:
@@ -71,7 +71,7 @@ async def until_read(person: Inside, *wanted: str) -> None:
 
     def is_here() -> bool:
         missing = "SELECT 1 FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
-        return set(wanted) <= titles(person) and not person.env.store.read_now(
+        return set(wanted) <= titles(person) and not person.env.store.read_blocking(
             lambda db: db.execute(missing).fetchall()
         )
 

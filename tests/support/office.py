@@ -76,5 +76,5 @@ async def join(guest: Inside, link: str) -> JoinState:
 def can_open(reader: Inside, writer: Inside) -> bool:
     """Tell whether a reader has the key of a writer's last note."""
     last = "SELECT scope FROM record WHERE kind = 'note' AND author = ? ORDER BY rowid DESC"
-    [tag] = writer.env.store.read_now(lambda db: db.execute(last, (writer.env.keys.author,)).fetchone())
-    return tag in {one.key.tag for one in reader.env.store.read_now(epochs)}
+    [tag] = writer.env.store.read_blocking(lambda db: db.execute(last, (writer.env.keys.author,)).fetchone())
+    return tag in {one.key.tag for one in reader.env.store.read_blocking(epochs)}

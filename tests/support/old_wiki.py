@@ -289,7 +289,9 @@ async def _join(admin: Inside, measure: Measure) -> int:
     try:
         await measure(NEWCOMER, lambda: join(guests[-1], link), start)
         query = "SELECT count(*) FROM item_state JOIN payload USING (record) WHERE complete"
-        return sum(one.env.store.read_now(lambda db: db.execute(query).fetchone()[0]) for one in guests[-1:])
+        return sum(
+            one.env.store.read_blocking(lambda db: db.execute(query).fetchone()[0]) for one in guests[-1:]
+        )
     finally:
         for one in guests:
             await one.stop()

@@ -17,12 +17,12 @@ from pkn_protocol.records.signing import Ed25519Key
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.network import Network
-from pknd.storage.config.settings import Listen
+from pknd.storage.config.settings import ListenAddress
 
 LOOPBACK = "127.0.0.1"
 TIME = 1_760_000_000_000
 PATIENCE_SECONDS = 10.0
-LISTEN = Listen(LOOPBACK, 0)
+LISTEN = ListenAddress(LOOPBACK, 0)
 
 
 def seed_of(name: str, number: int = 0) -> bytes:
@@ -106,7 +106,7 @@ class Party:
             limits=limits,
         )
 
-    async def start(self, listen: Listen = LISTEN) -> Party:
+    async def start(self, listen: ListenAddress = LISTEN) -> Party:
         await self.network.start(listen, _Handlers(self))
         return self
 

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Body, Device, Item, Record, Retraction
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.storage.store.records.ingest import Outcome, ingest
+from pknd.storage.store.records.ingest import IngestOutcome, ingest
 
 NOW = 1_790_000_000_000
 
@@ -47,5 +47,5 @@ class Person:
     def sealed(self, inner: Record, epoch: EpochKey, number: int = 0) -> Record:
         return seal_record(inner, epoch=epoch, key=self.device, nonce=number.to_bytes(24, "big"))
 
-    def join(self, db: sqlite3.Connection) -> Outcome:
+    def join(self, db: sqlite3.Connection) -> IngestOutcome:
         return ingest(db, self.device_record(), now=NOW)

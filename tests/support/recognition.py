@@ -57,11 +57,11 @@ async def publish(person: Inside, file: Path, audience: str) -> str:
 
 async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> None:
     """Write words by their positions, as the daemon does with those of an engine."""
-    state, held = person.env.store.read_now(
+    state, held = person.env.store.read_blocking(
         lambda db: (state_of(db, parse_cid(item)), current_version(db, parse_cid(item)))
     )
     assert held is not None
-    start = person.env.store.read_now(lambda db: stored_words(db, held.record)).end
+    start = person.env.store.read_blocking(lambda db: stored_words(db, held.record)).end
 
     async def steps():
         for position, text in paragraphs.items():

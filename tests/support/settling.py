@@ -257,7 +257,7 @@ class _Writes(queue.SimpleQueue[object]):
 def install() -> None:
     """Begin to count the work of threads."""
     make_job, run_job, start = pools._WorkItem.__init__, pools._WorkItem.run, threading.Thread.start
-    write_all = writer.GroupWriter._loop
+    write_all = writer.GroupWriter._process_queue
 
     def make_counted(job: Any, *arguments: Any) -> None:
         make_job(job, *arguments)
@@ -302,7 +302,7 @@ def install() -> None:
         (pools._WorkItem, "__init__", make_counted),
         (pools._WorkItem, "run", run_counted),
         (threading.Thread, "start", start_counted),
-        (writer.GroupWriter, "_loop", write_counted),
+        (writer.GroupWriter, "_process_queue", write_counted),
         (writer, "queue", SimpleNamespace(SimpleQueue=_Writes, Empty=queue.Empty)),
     ):
         setattr(owner, name, counted)

@@ -11,7 +11,7 @@ from pknd.daemon import Daemon
 from pknd.social.people.recovery_writer import is_written
 from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import recover_keys
-from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.records.lookup import records_of_kind
 from pknd.storage.store.social.circles import epochs
 from pknd.storage.store.social.recovery import current_recovery_records
 from tests.support.inside import Inside
@@ -24,7 +24,7 @@ def key(daemon: Daemon) -> str:
 
 
 def comments(person: Inside) -> set[str]:
-    held = person.env.store.read_now(lambda db: list(of_kind(db, "comment")))
+    held = person.env.store.read_blocking(lambda db: list(records_of_kind(db, "comment")))
     return {one.record.body.text for one in held if isinstance(one.record.body, Comment)}
 
 
@@ -40,9 +40,9 @@ def state_is_kept(person: Inside, friend: Inside) -> bool:
     """Tell whether a friend holds the current recovery records of a person."""
     me = person.env.keys.author
     own, kept = (
-        one.env.store.read_now(lambda db: current_recovery_records(db, me)) for one in (person, friend)
+        one.env.store.read_blocking(lambda db: current_recovery_records(db, me)) for one in (person, friend)
     )
-    return person.env.store.read_now(lambda db: is_written(db, me)) and own == kept
+    return person.env.store.read_blocking(lambda db: is_written(db, me)) and own == kept
 
 
 def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:
@@ -52,11 +52,11 @@ def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:
 
 
 def keys_at(person: Inside) -> set[bytes]:
-    return {one.key.tag for one in person.env.store.read_now(epochs)}
+    return {one.key.tag for one in person.env.store.read_blocking(epochs)}
 
 
 def rows(person: Inside, query: str, *values: object) -> set[tuple[object, ...]]:
-    return person.env.store.read_now(lambda db: set(db.execute(query, values)))
+    return person.env.store.read_blocking(lambda db: set(db.execute(query, values)))
 
 
 async def keep_up(person: Inside, days: int) -> None:

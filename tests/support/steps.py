@@ -33,11 +33,11 @@ def counted_work() -> Iterator[Counter[str]]:
 
         return counted
 
-    before = lookup.decoded.cache_info()
+    before = lookup.decode_stored.cache_info()
     with ExitStack() as stack:
-        for name in ("read", "read_now", "write"):
+        for name in ("read", "read_blocking", "write"):
             stack.enter_context(patch.object(Store, name, counting(getattr(Store, name))))
         yield counts
-    after = lookup.decoded.cache_info()
+    after = lookup.decode_stored.cache_info()
     counts["steps"] = len(calls) * _STEPS_AT_ONCE
     counts["decodes"] = after.hits + after.misses - before.hits - before.misses

@@ -6,12 +6,12 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.model import Item
 from pknd.daemon import Daemon
-from pknd.storage.store.records.lookup import Filter, listed
+from pknd.storage.store.records.lookup import ItemFilter, list_items
 from tests.support.inside import Inside
 
 
 def titles(person: Inside) -> set[str]:
-    found = person.env.store.read_now(lambda db: listed(db, Filter(now=person.now()), limit=50))
+    found = person.env.store.read_blocking(lambda db: list_items(db, ItemFilter(now=person.now()), limit=50))
     return {held.record.body.title for held in found if isinstance(held.record.body, Item)}
 
 

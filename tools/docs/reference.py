@@ -103,7 +103,7 @@ def settings() -> str:
     rows = ["| Setting | It may be | Without it | Meaning |", "|---|---|---|---|"]
     for key, rule in SETTINGS.items():
         restart = " Counts from the next start on." if rule.needs_restart else ""
-        rows.append(f"| `{key}` | {rule.wanted} | {rule.default} | {rule.meaning}{restart} |")
+        rows.append(f"| `{key}` | {rule.allowed_values} | {rule.default} | {rule.description}{restart} |")
     example = "\n".join(f"    {rule.example}" for rule in SETTINGS.values())
     return "\n".join(rows) + f"\n\nWith every setting written out:\n\n{example}\n"
 

@@ -18,8 +18,8 @@ from pknd.faces.services import Services
 from pknd.social.trust.audiences import audience_label, circle_label
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, Pause
-from pknd.storage.store.records.relayed import due_remarks
+from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, SharingPause
+from pknd.storage.store.records.relayed import remarks_to_relay
 
 _CAUSES = {
     RESTORE: "a backup was restored",
@@ -51,7 +51,7 @@ class SharingReview:
         self._resumed = resumed
 
     async def alerts(self) -> list[Alert]:
-        if not self._pause.is_on:
+        if not self._pause.is_active:
             return []
         text = (
             f"sharing is paused because {_cause(self._pause)}. Followed folders, served feeds, invitations "
@@ -60,14 +60,14 @@ class SharingReview:
         return [Alert("paused", text, Notice("", NextStep(Step.REVIEW)))]
 
     async def review(self) -> Review:
-        if not self._pause.is_on:
+        if not self._pause.is_active:
             return Review(waiting=False)
         entries = tuple([one async for one in self._entries()])
         digest = blake2b(ascii(entries).encode(), digest_size=8).hexdigest()
         return Review(True, _cause(self._pause), entries, digest)
 
     async def resume(self, digest: str | None = None) -> Review:
-        if self._pause.is_on:
+        if self._pause.is_active:
             if digest is not None and digest != (await self.review()).digest:
                 raise DomainError(
                     ErrorCode.CONFLICT,
@@ -110,16 +110,16 @@ class SharingReview:
             if join.state is JoinState.TRYING:
                 inviter = join.petname or ", ".join(join.addresses)
                 yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")
-        if await self._env.store.read(lambda db: due_remarks(db, view.me, most=1)):
+        if await self._env.store.read(lambda db: remarks_to_relay(db, view.me, limit=1)):
             yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
         for setting in (await services.social.settings.settings()).settings:
             if setting.key in _SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
                 yield ReviewEntry("setting", setting.key, f"{setting.key} is {setting.value}")
 
 
-def old_trust(pause: Pause, view: PeopleView, default_audience: str) -> str | None:
+def old_trust(pause: SharingPause, view: PeopleView, default_audience: str) -> str | None:
     """Name the readers of an earlier state, for a user who shares something; None without a pause."""
-    if not pause.is_on:
+    if not pause.is_active:
         return None
     facts = [
         f"the default audience is {audience_label(view, default_audience)}",
@@ -135,7 +135,7 @@ def old_trust(pause: Pause, view: PeopleView, default_audience: str) -> str | No
     return Notice(text, NextStep(Step.REVIEW))
 
 
-def _cause(pause: Pause) -> str:
+def _cause(pause: SharingPause) -> str:
     return "" if pause.rollback is None else _CAUSES[pause.rollback.cause]
 
 

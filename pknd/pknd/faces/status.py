@@ -20,9 +20,9 @@ from pknd.social.trust.leads import gives_leads
 from pknd.social.wiring import SocialWing
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.news.unread import count_unseen
-from pknd.storage.store.records.lookup import counts, lead_counts
-from pknd.storage.store.records.retention import index_bytes, usage
-from pknd.storage.store.settings import DEFAULTS_TOLD, LEADS_TOLD
+from pknd.storage.store.records.lookup import lead_counts, store_counts
+from pknd.storage.store.records.retention import disk_usage, index_bytes
+from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
 from pknd.storage.wiring import StorageWing
 
 _NAME_SEEN = OpenDefault("hidden", "true", "strangers in your network, as in a café, can see your name")
@@ -66,10 +66,10 @@ class StatusReport(AlertList):
     async def untold_defaults(self) -> tuple[OpenDefault, ...]:
         """The same, until the user has dismissed them in the browser."""
         defaults = () if self._env.store.is_damaged else await self.defaults()
-        return () if not defaults or await self._env.store.read(DEFAULTS_TOLD.exists) else defaults
+        return () if not defaults or await self._env.store.read(DEFAULTS_NOTICE_READ.exists) else defaults
 
     async def dismiss_defaults(self) -> None:
-        await self._env.store.write(lambda db: DEFAULTS_TOLD.put(db, b""))
+        await self._env.store.write(lambda db: DEFAULTS_NOTICE_READ.put(db, b""))
 
     async def leads(self) -> LeadsState:
         setting = self._config.config.give_leads
@@ -79,12 +79,12 @@ class StatusReport(AlertList):
     async def untold_leads(self) -> LeadsState | None:
         """The same, while the browser is yet to tell or ask a user who has a friend to name."""
         is_due = self._config.config.give_leads is None and bool(self._people.view.trusted)
-        if not is_due or self._env.store.is_damaged or await self._env.store.read(LEADS_TOLD.exists):
+        if not is_due or self._env.store.is_damaged or await self._env.store.read(LEADS_NOTICE_READ.exists):
             return None
         return await self.leads()
 
     async def dismiss_leads(self) -> None:
-        await self._env.store.write(lambda db: LEADS_TOLD.put(db, b""))
+        await self._env.store.write(lambda db: LEADS_NOTICE_READ.put(db, b""))
 
     async def _disputes(self) -> list[Alert]:
         view, now = self._people.view, self._env.now()
@@ -94,11 +94,11 @@ class StatusReport(AlertList):
         return old_trust(self._env.store.pause, self._people.view, self._config.config.default_audience)
 
     async def status(self) -> Status:
-        await self._env.store.looked()
+        await self._env.store.wait_for_initial_check()
         me, now = self._env.keys.author, self._env.now()
         off = self._network.clocks.offset_ms()
         held, used, indexes, news = await self._env.store.read(
-            lambda db: (counts(db), usage(db, me), index_bytes(db), count_unseen(db, now=now))
+            lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db), count_unseen(db, now=now))
         )
         asked = (
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
@@ -119,7 +119,7 @@ class StatusReport(AlertList):
             own_bytes=used.own,
             held_bytes=used.others,
             index_bytes=indexes,
-            max_disk_bytes=self._config.config.disk_ceiling(self._env.home),
+            max_disk_bytes=self._config.config.disk_limit(self._env.home),
             pid=os.getpid(),
             fetching=fetching_status(self._network.sync.progress()),
             news=news,

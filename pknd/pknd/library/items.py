@@ -111,13 +111,19 @@ from pknd.social.trust.references import find_author, find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.item_names import titles_beginning
+from pknd.storage.store.records.item_names import titles_with_prefix
 from pknd.storage.store.records.late_versions import is_concealed
-from pknd.storage.store.records.lookup import Filter, StoredRecord, items_by_author, listed, tag_counts
+from pknd.storage.store.records.lookup import (
+    ItemFilter,
+    StoredRecord,
+    item_counts_by_author,
+    list_items,
+    tag_counts,
+)
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import VersionIds, distinct_versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
-from pknd.storage.store.sources.standalone import note_standalone
+from pknd.storage.store.sources.standalone import mark_standalone
 
 RelatedItemsFinder = Callable[[sqlite3.Connection, StoredRecord, int], Sequence[StoredRecord]]
 """Function that finds items similar to a version, up to a given number."""
@@ -236,7 +242,7 @@ class Items:
 
     async def _mark_standalone(self, request: PublishRequest, record: Record) -> None:
         if request.path is not None and not request.path.lower().endswith(MARKUP_SUFFIXES):
-            await self._env.store.write(lambda db: note_standalone(db, record.item_id))
+            await self._env.store.write(lambda db: mark_standalone(db, record.item_id))
 
     async def edit(
         self,
@@ -413,9 +419,9 @@ class Items:
                     with_folders=with_folders,
                 )
             # Passers-by follow all others, so a cursor says in which part the list goes on.
-            strangers = tuple(items_by_author(db).keys() - view.known)
+            strangers = tuple(item_counts_by_author(db).keys() - view.known)
             store_filter = replace(_build_store_filter(db, list_filter, view, self._env), strangers=strangers)
-            read = partial(find_texts_to_review, view=view) if list_filter.unconfirmed else listed
+            read = partial(find_texts_to_review, view=view) if list_filter.unconfirmed else list_items
             before = _parse_cursor(
                 list_filter.cursor and list_filter.cursor.removeprefix(_STRANGERS_CURSOR_PREFIX)
             )
@@ -631,7 +637,7 @@ class Items:
 
     async def titles(self, request: TitlesRequest) -> Titles:
         def read_titles(db: sqlite3.Connection) -> list[str]:
-            return titles_beginning(db, request.beginning, trashed=request.trash, limit=MAX_TITLES)
+            return titles_with_prefix(db, request.beginning, trashed=request.trash, limit=MAX_TITLES)
 
         return Titles(tuple(await self._env.store.read(read_titles)))
 
@@ -691,13 +697,13 @@ class Items:
 
 def _build_store_filter(
     db: sqlite3.Connection, list_filter: ListFilter, view: PeopleView, env: Environment
-) -> Filter:
+) -> ItemFilter:
     author = None if list_filter.author is None else find_author(db, view, list_filter.author, {})
     audience = list_filter.audience
     if audience not in (None, _SEALED_FILTER):
         audience = find_audience(view, audience)
     # Feed entries would crowd out the user's own items.
-    return Filter(
+    return ItemFilter(
         clean_tags(list_filter.tags),
         author,
         list_filter.kind,
@@ -709,9 +715,9 @@ def _build_store_filter(
         feeds=not list_filter.mine,
         unanswered=list_filter.unanswered,
         attachments=list_filter.attachments,
-        carried=list_filter.attachments,
+        in_transit=list_filter.attachments,
         owner=view.me if list_filter.mine and author is None else None,
-        once=True,
+        one_per_item=True,
         folder=None if list_filter.folder is None else checked_folder(list_filter.folder).rstrip("/"),
         sections=tuple(section.id for section in view.sections_of(audience))
         if audience and list_filter.sections

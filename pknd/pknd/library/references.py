@@ -14,12 +14,16 @@ from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.audience_changes import new_item_within, notice_of, shown_item_of
+from pknd.storage.store.records.audience_changes import (
+    redirect_notice_of,
+    replacement_in_range,
+    replacement_or_trashed,
+)
 from pknd.storage.store.records.drops import items_of_dropped
-from pknd.storage.store.records.item_names import titled
+from pknd.storage.store.records.item_names import items_with_title
 from pknd.storage.store.records.late_versions import is_concealed
-from pknd.storage.store.records.lookup import StoredRecord, current, get, with_prefix
-from pknd.storage.store.records.remarks import current_remark, edited_comment
+from pknd.storage.store.records.lookup import StoredRecord, current_record, get_record, ids_in_range
+from pknd.storage.store.records.remarks import current_remark, find_edited_comment
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import numbered_versions
 
@@ -62,7 +66,7 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
         title, version = split_version(ref)
         if version is None or (version_by_title := _find_by_title(db, title)) is None:
             # Only a hint: a script that edits by title must not bring back a trashed page.
-            if trashed := titled(db, " ".join(title.split()), trashed=True):
+            if trashed := items_with_title(db, " ".join(title.split()), trashed=True):
                 step = NextStep(Step.RESTORE_ITEM, {"item": title})
                 candidates = tuple(_title_candidate(db, page) for page in trashed[:_MAX_CANDIDATES])
                 raise DomainError(error.code, f"{title!r} is in the trash", step, candidates) from None
@@ -95,7 +99,7 @@ def is_old_id(db: sqlite3.Connection, ref: str) -> bool:
 
 def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
     """Guard against deleting the wrong item. Raise DomainError if the typed title is inexact or ambiguous."""
-    if not (matches := titled(db, " ".join(ref.split()))):
+    if not (matches := items_with_title(db, " ".join(ref.split()))):
         return
     record = find_record(db, ref).record
     if not ref.startswith(_CID_PREFIX) and getattr(record.body, "title", None) != ref:
@@ -115,7 +119,7 @@ def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
 def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -> StoredRecord | None:
     # Nobody can take the place of a missing item by a title that is its id.
     is_id = without_address(ref).strip().lower().startswith((_CID_PREFIX, "pkn:"))
-    matches = [] if is_id else titled(db, " ".join(ref.split()), trashed=trashed)
+    matches = [] if is_id else items_with_title(db, " ".join(ref.split()), trashed=trashed)
     # The copy that went with an answer has its note's title.
     matches = [match for match in matches if not is_enclosure(match.record)] or matches
     if len(matches) > 1:
@@ -131,7 +135,7 @@ def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -
 def _title_candidate(db: sqlite3.Connection, version: StoredRecord) -> Candidate:
     record = version.record
     audience = record.audience or "public"
-    profile = current(db, record.author, "profile")
+    profile = current_record(db, record.author, "profile")
     facts = (
         (state_of(db, record.item_id).path or "").strip("/"),
         "" if profile is None else f"by {getattr(profile.record.body, 'name', '')}",
@@ -145,7 +149,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
     id_prefix, version = split_version(ref)
     number = None if version is None else _parse_version_number(version, ref, id_prefix)
     low, high = id_range(id_prefix)
-    ids = with_prefix(db, low, high, most=_MAX_CANDIDATES + 1)
+    ids = ids_in_range(db, low, high, limit=_MAX_CANDIDATES + 1)
     if number is None and follow and (replacement := _find_replacement(db, ids, low, high)) is not None:
         return replacement
     retracted = db.execute(
@@ -153,12 +157,12 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
     ).fetchall()
     if not ids and (current_head := _find_by_item_id(db, low, high)) is not None:
         return current_head if number is None else _find_numbered_version(db, current_head, number)
-    if not ids and retracted and (new_id := new_item_within(db, low, high)) is not None:
+    if not ids and retracted and (new_id := replacement_in_range(db, low, high)) is not None:
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_id)})
         raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted, and a new copy took its place", step)
     if not ids and retracted:
         raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author")
-    if not ids and (comment := edited_comment(db, low, high)) is not None:
+    if not ids and (comment := find_edited_comment(db, low, high)) is not None:
         return comment
     if not ids:
         raise DomainError(
@@ -176,7 +180,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
             "type more of it",
             tuple(_id_candidate(db, cid) for cid in ids[:_MAX_CANDIDATES]),
         )
-    stored = get(db, ids[0])
+    stored = get_record(db, ids[0])
     if stored is None:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{ref!r} was removed just now")
     if stored.record.kind in ABOUT_KINDS:
@@ -210,7 +214,7 @@ def find_version(db: sqlite3.Connection, any_version: StoredRecord, ref: str) ->
 
 def find_previous_version(db: sqlite3.Connection, version: StoredRecord) -> StoredRecord:
     """Return the version that `version` replaces. Raises DomainError if this machine has none."""
-    parents = (get(db, cid) for cid in version.record.replaces)
+    parents = (get_record(db, cid) for cid in version.record.replaces)
     previous = next((parent for parent in parents if parent is not None), None)
     if previous is None:
         raise DomainError(
@@ -260,7 +264,7 @@ def _find_numbered_version(db: sqlite3.Connection, any_version: StoredRecord, nu
 def _find_replacement(db: sqlite3.Connection, ids: list[Cid], low: bytes, high: bytes) -> StoredRecord | None:
     if len(ids) > 1:
         return None
-    new_id = shown_item_of(db, ids[0]) if ids else new_item_within(db, low, high)
+    new_id = replacement_or_trashed(db, ids[0]) if ids else replacement_in_range(db, low, high)
     return None if new_id is None else current_version(db, new_id)
 
 
@@ -274,7 +278,7 @@ def _find_by_item_id(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredR
 
 
 def _find_first_version(db: sqlite3.Connection, any_version: StoredRecord) -> StoredRecord:
-    first = get(db, any_version.record.item_id)
+    first = get_record(db, any_version.record.item_id)
     if first is None:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
@@ -288,12 +292,12 @@ def _resolve_item_id(db: sqlite3.Connection, version: StoredRecord) -> StoredRec
     if not version.record.is_item or version.record.item is not None:
         return version
     state = state_of(db, version.record.id)
-    notice = None if state.heads else notice_of(db, state.item)
-    return get(db, state.main_head or (version.record if notice is None else notice).id) or version
+    notice = None if state.heads else redirect_notice_of(db, state.item)
+    return get_record(db, state.main_head or (version.record if notice is None else notice).id) or version
 
 
 def _id_candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:
-    stored = get(db, cid)
+    stored = get_record(db, cid)
     title = getattr(stored.record.body, "title", stored.record.kind) if stored is not None else ""
     return Candidate(cid_text(cid), str(title))
 

@@ -75,7 +75,7 @@ class PeerHandlers:
         self.wing.reach.on_connected(connection)
         self.live.on_connected(connection)
         await self.wing.directory.remember_connection(connection)
-        self.env.store.changes.tell(Topic.CONNECTIONS)
+        self.env.store.changes.notify(Topic.CONNECTIONS)
         self.wing.joining.on_connected(connection)
         async with (
             self.wing.exchange.serving(connection),

@@ -24,19 +24,24 @@ from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import release_database_pages
-from pknd.storage.store.records.floors import floors
-from pknd.storage.store.records.forgetting import bytes_of_marks, forget_stranger, trim_blocked, trim_marks
+from pknd.storage.store.records.floors import all_floors
+from pknd.storage.store.records.forgetting import (
+    forget_stranger,
+    tombstone_bytes,
+    trim_blocked,
+    trim_tombstones,
+)
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retention import (
     BEYOND_HORIZON,
+    DiskUsage,
     Stranger,
-    Usage,
+    delete_older_half,
+    disk_usage,
     drop_payloads,
-    halve_records,
-    strangers,
-    usage,
+    strangers_to_evict,
 )
-from pknd.storage.store.records.sums import held_of
+from pknd.storage.store.records.sums import quota_usage_of
 from pknd.storage.store.records.supplied import expire_copies
 from pknd.storage.store.social.acquaintances import acquaintances
 
@@ -92,9 +97,9 @@ class Retention:
         )
         view, copies_ceiling = self._people.view, self._max_disk() // STRANGERS_SHARE
         await self._env.store.write(
-            partial(expire_copies, known=view.known, leads=view.leads, now=now, room=copies_ceiling)
+            partial(expire_copies, known=view.known, leads=view.leads, now=now, max_bytes=copies_ceiling)
         )
-        mark_bytes = await self._env.store.read(bytes_of_marks)
+        mark_bytes = await self._env.store.read(tombstone_bytes)
         await self._trim_blocked_and_marks(mark_bytes)
         forgotten_count = await self._forget_strangers(mark_bytes, now)
         freed = await self._make_room(0)
@@ -153,7 +158,7 @@ class Retention:
         for author, size in mark_bytes.items():
             quota = view.quotas[author].bytes if author in view.quotas else max_disk
             if author != view.me and size > close_cap(quota, max_disk=max_disk):
-                await self._env.store.write(partial(trim_marks, author=author))
+                await self._env.store.write(partial(trim_tombstones, author=author))
 
     async def _forget_strangers(self, mark_bytes: Mapping[AuthorId, int], now: int) -> int:
         view, online_authors = self._people.view, self._online_authors()
@@ -163,14 +168,14 @@ class Retention:
 
         def find_strangers(db: sqlite3.Connection) -> list[Stranger]:
             known = view.neighbours | view.writers | view.blocked | acquaintances(db, view.me)
-            return strangers(db, known, mark_bytes, without=view.leads)
+            return strangers_to_evict(db, known, mark_bytes, excluded=view.leads)
 
         candidates = await self._env.store.read(find_strangers)
         stranger_bytes = sum(stranger.bytes for stranger in candidates)
         cutoff = now - STRANGER_UNSEEN_MS
         forgotten_count = 0
         for stranger in candidates:
-            is_expired = 0 < stranger.seen < cutoff and not stranger.is_involved
+            is_expired = 0 < stranger.last_seen < cutoff and not stranger.is_involved
             if stranger.author not in online_authors and (is_expired or stranger_bytes > ceiling):
                 forget = partial(forget_stranger, author=stranger.author, wholly=stranger_bytes > ceiling)
                 forgotten_count += bool(await self._env.store.write(forget))
@@ -220,10 +225,10 @@ class Retention:
                 by_distance.setdefault(distances.get(author, BEYOND_HORIZON), []).append(author)
         for distance in sorted(by_distance, reverse=True):
             for author in by_distance[distance]:
-                await self._env.store.write(partial(halve_records, author=author))
+                await self._env.store.write(partial(delete_older_half, author=author))
             if leads := view.leads.keys() & by_distance[distance]:
                 await self._env.store.write(
-                    partial(lead_quota(view, self._max_disk()).note_cuts, authors=leads)
+                    partial(lead_quota(view, self._max_disk()).record_cuts, authors=leads)
                 )
             if (await self._read_usage()).others + size <= self._max_disk():
                 return
@@ -234,10 +239,10 @@ class Retention:
 
     def _halve_largest_writer(self, db: sqlite3.Connection) -> bool:
         view = self._people.view
-        largest = max(view.writers, key=lambda writer: held_of(db, writer).bytes, default=None)
-        if largest is None or not halve_records(db, largest):
+        largest = max(view.writers, key=lambda writer: quota_usage_of(db, writer).bytes, default=None)
+        if largest is None or not delete_older_half(db, largest):
             return False
-        circle_quota(view, self._max_disk()).note_cuts(db, view.writers & floors(db).keys())
+        circle_quota(view, self._max_disk()).record_cuts(db, view.writers & all_floors(db).keys())
         return True
 
     async def _write_in_batches(self, work: Callable[[sqlite3.Connection], int]) -> int:
@@ -252,8 +257,8 @@ class Retention:
     def _describe_free_space(self, free: int) -> str:
         return f"the volume of {self._env.home} has {amounts.size(free)} left"
 
-    async def _read_usage(self) -> Usage:
-        return await self._env.store.read(lambda db: usage(db, self._env.keys.author))
+    async def _read_usage(self) -> DiskUsage:
+        return await self._env.store.read(lambda db: disk_usage(db, self._env.keys.author))
 
     async def _read_free_bytes(self) -> int:
         return (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free

@@ -64,8 +64,8 @@ from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.social.people import device_record
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.social.people import device_record_id
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
@@ -264,7 +264,7 @@ class NetworkWing:
         """Pass on own records that are new."""
         self.sync.announce(records)
         self.recovery_writer.published(records)
-        if self._env.store.pause.is_on:
+        if self._env.store.pause.is_active:
             self.background_writes.begin(
                 self._social.people.release_keys([record for record in records if record.kind != "grant"])
             )
@@ -412,8 +412,8 @@ def _log_write_failure(error: BaseException) -> None:
 async def _create_channel(storage: StorageWing) -> Network:
     """Make the channel, which shows the device's own record to peers."""
     env = storage.env
-    cid = await env.store.read(lambda db: device_record(db, env.keys.device))
-    stored = None if cid is None else await env.store.read(lambda db: get(db, cid))
+    cid = await env.store.read(lambda db: device_record_id(db, env.keys.device))
+    stored = None if cid is None else await env.store.read(lambda db: get_record(db, cid))
     if stored is None:
         raise RuntimeError("the device's own record is not in the store")
     return Network(

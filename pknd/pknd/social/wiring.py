@@ -38,7 +38,7 @@ class SocialWing:
         )
         self.recovery = Recovery(env, storage.home.keys, people)
         self.settings = UserSettings(config, people)
-        config.worked_out = self._worked_out
+        config.computed_default = self._worked_out
 
     def _worked_out(self, key: str) -> str | None:
         """Give the value that holds for a setting which is not set."""

@@ -12,8 +12,10 @@ from pknd.storage.store.engine.lock import LOCK_NAME
 
 _FOLDER_MODE = 0o700
 # By any of these a folder is known as a home, so that its mode may be tightened.
-_SIGNS = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
-_OF_NEW_VOLUMES = frozenset({"lost+found", ".zfs", ".snapshot", ".DS_Store", ".fseventsd", ".Spotlight-V100"})
+_HOME_MARKERS = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
+_VOLUME_SYSTEM_FILES = frozenset(
+    {"lost+found", ".zfs", ".snapshot", ".DS_Store", ".fseventsd", ".Spotlight-V100"}
+)
 
 
 class HomeUnusable(DomainError):
@@ -70,7 +72,7 @@ def open_home(folder: Path) -> Home:
     try:
         folder.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)
         is_own = system.is_own(folder)
-        names = {entry.name for entry in folder.iterdir()} - _OF_NEW_VOLUMES
+        names = {entry.name for entry in folder.iterdir()} - _VOLUME_SYSTEM_FILES
     except FileExistsError:
         raise HomeUnusable(f"{folder} is not a folder", "name another one with --home") from None
     except OSError as error:
@@ -81,13 +83,13 @@ def open_home(folder: Path) -> Home:
     if not is_own:
         advice = "name a folder of your own with --home" + ("" if names else ", or become this one's owner")
         raise HomeUnusable(f"{folder} belongs to another user", advice)
-    if not names & _SIGNS and is_in_app_package(folder):
+    if not names & _HOME_MARKERS and is_in_app_package(folder):
         raise HomeUnusable(
             "this Python is from the Microsoft Store, and Windows would delete your home together with it",
             "install pkn with `uv run start.py`, or name a folder outside AppData with --home",
         )
     if not names or not system.is_private(folder):
-        if names and not names & _SIGNS:
+        if names and not names & _HOME_MARKERS:
             raise HomeUnusable(
                 f"{folder} has other files in it, and other users can read it",
                 "name a new folder with --home",

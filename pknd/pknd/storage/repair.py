@@ -29,30 +29,35 @@ from pknd.base import machine  # noqa: TID251 - an entry point
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
 from pknd.storage.home import open_home
-from pknd.storage.keys.device_record import kept_device_record
-from pknd.storage.keys.secrets import known_author, read_device_key
+from pknd.storage.keys.device_record import read_device_record
+from pknd.storage.keys.secrets import read_author_id, read_device_key
+from pknd.storage.store.contents.damaged_blocks import forget_lost_files
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.spoiled_blocks import forget_lost_files
-from pknd.storage.store.engine.backups import good_backups, made_at
-from pknd.storage.store.engine.damaged_database import readable
-from pknd.storage.store.engine.database import DATABASE_NAME, log_problem, open_database, problem_in
+from pknd.storage.store.engine.backups import backup_time, intact_backups
+from pknd.storage.store.engine.damaged_database import open_damaged_database
+from pknd.storage.store.engine.database import (
+    DATABASE_NAME,
+    find_database_problem,
+    find_wal_problem,
+    open_database,
+)
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.engine.replacement import (
-    REPAIRED_NAME,
+    REPAIRED_DATABASE_NAME,
     finish_replacing,
+    install_repaired_database,
     link_or_copy,
-    put_in_place,
-    save_damaged,
-    work_folder,
+    make_work_folder,
+    save_damaged_database,
 )
-from pknd.storage.store.engine.salvage import Salvaged, salvage
-from pknd.storage.store.errors import HomeInUse, translated
-from pknd.storage.store.pause import REPAIR, Rollback, note_rollback
+from pknd.storage.store.engine.salvage import SalvageResult, salvage
+from pknd.storage.store.errors import HomeInUse, translate_error
+from pknd.storage.store.pause import REPAIR, Rollback, save_rollback
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts, get_row
+from pknd.storage.store.records.lookup import get_by_rowid, store_counts
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import end_epoch
-from pknd.storage.store.social.recovery import begin_recovery, put_back_state, recovery_progress
+from pknd.storage.store.social.recovery import begin_recovery, recovery_progress, restore_state
 from pknd.storage.store.store import BLOCKS_NAME
 
 _MAX_LISTED_LOSSES = 1000
@@ -61,7 +66,7 @@ _INTERRUPTED = "a repair was interrupted"
 
 
 @dataclass(slots=True)
-class Repair:
+class RepairReport:
     """What came back, and what did not.
 
     `backup`: when the backup was made that was used (ms since 1970), `from_backup` its items; `salvaged`:
@@ -96,19 +101,19 @@ class _Owner:
     device_record: Record | None
 
 
-def check(home: Path) -> Repair:
+def check(home: Path) -> RepairReport:
     """Look for damage, beside a daemon that may run; nothing is changed.
 
     Raises:
         DomainError: the database cannot be read for another reason.
     """
     database = home / DATABASE_NAME
-    if (home / REPAIRED_NAME).exists():
-        return Repair(_INTERRUPTED)
-    return Repair(problem_in(database) if database.exists() else None)
+    if (home / REPAIRED_DATABASE_NAME).exists():
+        return RepairReport(_INTERRUPTED)
+    return RepairReport(find_database_problem(database) if database.exists() else None)
 
 
-def repair(home: Path, *, now: int) -> Repair:
+def repair(home: Path, *, now: int) -> RepairReport:
     """Repair the database if it is damaged; `now` in ms since 1970. The caller holds the home's lock.
 
     Raises:
@@ -116,43 +121,45 @@ def repair(home: Path, *, now: int) -> Repair:
     """
     database = home / DATABASE_NAME
     if finish_replacing(database):
-        return Repair(_INTERRUPTED, repaired=True)
-    found = check(home)
-    if found.problem is None:
-        return found
-    work = work_folder(home)
-    saved: Path | None = None
+        return RepairReport(_INTERRUPTED, repaired=True)
+    report = check(home)
+    if report.problem is None:
+        return report
+    work_dir = make_work_folder(home)
+    saved_folder: Path | None = None
     try:
-        new = work / DATABASE_NAME
-        backup = next(good_backups(home), None)
+        new_database = work_dir / DATABASE_NAME
+        backup = next(intact_backups(home), None)
         if backup is not None:
-            shutil.copyfile(backup, new)
-            found.backup = made_at(backup)
+            shutil.copyfile(backup, new_database)
+            report.backup = backup_time(backup)
         files = BlockFiles(home / BLOCKS_NAME)
         # SQLite pages of it are missing, of whichever tables.
-        found.set_up_as_of_backup = log_problem(database) is not None
-        with contextlib.closing(open_database(new)) as target:
-            found.from_backup = counts(target).items
+        report.set_up_as_of_backup = find_wal_problem(database) is not None
+        with contextlib.closing(open_database(new_database)) as target:
+            report.from_backup = store_counts(target).items
             # Its header is on disk, where a damaged one may have to be replaced by it.
             target.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
-            with readable(database, work=work, backup=backup, new=new) as source:
-                _fill(found, source, target, files, _owner(home), now)
+            with open_damaged_database(
+                database, work_dir=work_dir, backup=backup, new_database=new_database
+            ) as source:
+                _fill_new_database(report, source, target, files, _read_owner(home), now)
             # Closing does it too, but hides that there was no room.
             target.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
-            saved = save_damaged(database, now=now)
-            _save_unused_blocks(target, files, saved)
-        put_in_place(new, database)
+            saved_folder = save_damaged_database(database, now=now)
+            _save_unused_blocks(target, files, saved_folder)
+        install_repaired_database(new_database, database)
     except BaseException:
-        if saved is not None and new.exists():
-            shutil.rmtree(saved, ignore_errors=True)
-        shutil.rmtree(work, ignore_errors=True)
+        if saved_folder is not None and new_database.exists():
+            shutil.rmtree(saved_folder, ignore_errors=True)
+        shutil.rmtree(work_dir, ignore_errors=True)
         raise
-    found.repaired, found.saved = True, str(saved)
-    return found
+    report.repaired, report.saved = True, str(saved_folder)
+    return report
 
 
-def _fill(
-    found: Repair,
+def _fill_new_database(
+    report: RepairReport,
     source: sqlite3.Connection | None,
     target: sqlite3.Connection,
     files: BlockFiles,
@@ -164,127 +171,137 @@ def _fill(
         # Without it all records that this device signed would be refused.
         with target:
             ingest(target, owner.device_record, now=now)
-    done = Salvaged(partly={"person"}) if source is None else salvage(source, target, files, now=now)
+    salvaged = (
+        SalvageResult(damaged_tables={"person"})
+        if source is None
+        else salvage(source, target, files, now=now)
+    )
     if source is not None:
-        found.missing_own, found.missing_others = _missing(source, target, me, done)
-    found.salvaged = done.records
-    found.set_up_as_of_backup |= bool(done.partly & {"person", "epoch"})
+        report.missing_own, report.missing_others = _count_missing_records(source, target, me, salvaged)
+    report.salvaged = salvaged.records
+    report.set_up_as_of_backup |= bool(salvaged.damaged_tables & {"person", "epoch"})
     with target:
         target.execute("BEGIN IMMEDIATE")
-        note_rollback(target, Rollback(REPAIR, found.backup or 0, now))
+        save_rollback(target, Rollback(REPAIR, report.backup or 0, now))
         # A backup has the rows of blocks that lay in files, and not the files.
         forget_lost_files(target, files)
-        if found.set_up_as_of_backup:
+        if report.set_up_as_of_backup:
             if me is not None:
                 # The backup's key may be known to somebody who has lost the user's trust since.
                 end_epoch(target, me, TRUSTED)
             # So the next start asks friends for a newer own state.
             OWN_STATE.remove(target)
             if owner is not None and owner.device_key is not None:
-                found.trust_as_of = _take_own_state(target, owner.author, owner.device_key, now)
-                found.set_up_as_of_backup = found.trust_as_of is None
-        lost = target.execute(
+                report.trust_as_of = _restore_own_state(target, owner.author, owner.device_key, now)
+                report.set_up_as_of_backup = report.trust_as_of is None
+        lost_sources = target.execute(
             "SELECT path FROM source WHERE record NOT IN (SELECT id FROM record)"
             " AND record NOT IN (SELECT id FROM retracted_record)"
         ).fetchall()
         # Else they would count as imported.
-        target.executemany("DELETE FROM source WHERE path = ?", lost)
-    found.sources = [os.fsdecode(path) for (path,) in lost[:_MAX_LISTED_LOSSES]]
-    found.texts = _texts_lost(target, me)[:_MAX_LISTED_LOSSES]
-    found.items = counts(target).items
+        target.executemany("DELETE FROM source WHERE path = ?", lost_sources)
+    report.sources = [os.fsdecode(path) for (path,) in lost_sources[:_MAX_LISTED_LOSSES]]
+    report.texts = _titles_of_lost_texts(target, me)[:_MAX_LISTED_LOSSES]
+    report.items = store_counts(target).items
 
 
-def _take_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key, now: int) -> int | None:
+def _restore_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key, now: int) -> int | None:
     """Take trust and keys from the newest recovery records that are here; return the time of that state.
 
     A backup, or half of a damaged table, does not say whose trust the user has withdrawn since.
     """
     begin_recovery(target, now)
-    put_back_state(target, me, [key], now=now, repairing=True)
-    back = recovery_progress(target)
-    return back.applied or None if back is not None else None
+    restore_state(target, me, [key], now=now, repairing=True)
+    progress = recovery_progress(target)
+    return progress.applied_state_time or None if progress is not None else None
 
 
-def _missing(
-    source: sqlite3.Connection, target: sqlite3.Connection, me: AuthorId | None, done: Salvaged
+def _count_missing_records(
+    source: sqlite3.Connection, target: sqlite3.Connection, me: AuthorId | None, salvaged: SalvageResult
 ) -> tuple[int | None, int | None]:
     """How many records the damaged database counted, of the user and of others, that are not here now."""
     query = "SELECT scope, author, period, count FROM period_sum"
     try:
-        held = {(scope, author, period): count for scope, author, period, count in target.execute(query)}
+        target_counts = {
+            (scope, author, period): count for scope, author, period, count in target.execute(query)
+        }
         own = others = 0
         for scope, author, period, count in source.execute(query):
-            lacking = max(count - held.get((scope, author, period), 0), 0)
-            own, others = (own + lacking, others) if author == me else (own, others + lacking)
+            missing = max(count - target_counts.get((scope, author, period), 0), 0)
+            own, others = (own + missing, others) if author == me else (own, others + missing)
     except (sqlite3.Error, TypeError, ValueError):
         return None, None
     # What has expired meanwhile was counted too.
-    refused = done.refused.get(me or b"", 0)
-    return max(own - refused, 0), max(others - (done.refused.total() - refused), 0)
+    refused = salvaged.refused.get(me or b"", 0)
+    return max(own - refused, 0), max(others - (salvaged.refused.total() - refused), 0)
 
 
-def _texts_lost(target: sqlite3.Connection, me: AuthorId | None) -> list[str]:
+def _titles_of_lost_texts(target: sqlite3.Connection, me: AuthorId | None) -> list[str]:
     rows = target.execute(
         "SELECT record.rowid FROM payload JOIN record ON record.rowid = payload.record"
         " WHERE NOT payload.complete AND record.author IS ? AND record.head AND record.shown",
         (me,),
     ).fetchall()
-    held = [get_row(target, rowid) for (rowid,) in rows]
-    return [one.record.body.title for one in held if one is not None and isinstance(one.record.body, Item)]
+    versions = [get_by_rowid(target, rowid) for (rowid,) in rows]
+    return [
+        version.record.body.title
+        for version in versions
+        if version is not None and isinstance(version.record.body, Item)
+    ]
 
 
-def _save_unused_blocks(target: sqlite3.Connection, files: BlockFiles, saved: Path) -> None:
+def _save_unused_blocks(target: sqlite3.Connection, files: BlockFiles, saved_folder: Path) -> None:
     """Keep the files of blocks whose records are lost: the daemon deletes what no record needs."""
-    for cid in files.held():
+    for cid in files.stored_cids():
         if target.execute("SELECT 1 FROM block WHERE cid = ?", (cid,)).fetchone() is None:
-            (saved / BLOCKS_NAME).mkdir(exist_ok=True)
+            (saved_folder / BLOCKS_NAME).mkdir(exist_ok=True)
             path = files.path(cid)
-            link_or_copy(path, saved / BLOCKS_NAME / path.name)
+            link_or_copy(path, saved_folder / BLOCKS_NAME / path.name)
 
 
-def _owner(home: Path) -> _Owner | None:
+def _read_owner(home: Path) -> _Owner | None:
     folder = home / "keys"
     try:
-        author, key = known_author(folder), read_device_key(folder)
+        author, key = read_author_id(folder), read_device_key(folder)
     except DomainError:
         return None
     if author is None:
         return None
-    record = None if key is None else kept_device_record(folder, author, DeviceId(key.public))
+    record = None if key is None else read_device_record(folder, author, DeviceId(key.public))
     return _Owner(author, key, record)
 
 
 def main(arguments: Sequence[str]) -> int:
     """0 with what was found, 1 with an error."""
     system.keep_new_files_private()
-    folder, act = arguments
+    folder, action = arguments
     home = home_folder(folder)
     try:
-        if act == "check":
-            found = check(home)
+        if action == "check":
+            report = check(home)
         else:
             lock = HomeLock(open_home(home).folder)
             try:
-                found = repair(home, now=machine.now())
+                report = repair(home, now=machine.now())
             finally:
                 lock.release()
     except (DomainError, OSError, sqlite3.Error) as error:
-        print(json.dumps(all_in_words(to_json(ErrorReply(_told(error, home).body())))))
+        print(json.dumps(all_in_words(to_json(ErrorReply(_to_domain_error(error, home).body())))))
         return 1
-    print(json.dumps(asdict(found)))
+    print(json.dumps(asdict(report)))
     return 0
 
 
-def _told(error: Exception, home: Path) -> DomainError:
-    told = translated(error, home / DATABASE_NAME)
-    if isinstance(told, HomeInUse):
+def _to_domain_error(error: Exception, home: Path) -> DomainError:
+    typed_error = translate_error(error, home / DATABASE_NAME)
+    if isinstance(typed_error, HomeInUse):
         return DomainError(
             ErrorCode.BUSY,
-            f"a daemon or another repair (process {told.pid}) uses this home",
+            f"a daemon or another repair (process {typed_error.pid}) uses this home",
             "wait until it has ended",
         )
-    if isinstance(told, DomainError):
-        return told
+    if isinstance(typed_error, DomainError):
+        return typed_error
     return DomainError("system", f"the repair failed: {error}", "nothing was changed; check the disk")
 
 

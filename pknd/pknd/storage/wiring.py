@@ -22,13 +22,13 @@ class StorageWing:
     def __init__(self, env: Environment, config: ConfigFile, home: Home) -> None:
         self.env, self.config, self.home = env, config, home
         self.backups = NightlyBackups(env, config)
-        self.config_changed = Listeners[[Config]](lambda _: env.store.changes.tell(Topic.SETTINGS))
+        self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))
         """Reactions that must be done before a change of a setting is confirmed."""
         config.on_change = self.config_changed.tell
         self.loops: dict[str, Loop] = {"back up": self.backups.run}
 
     def max_disk(self) -> int:
-        return self.config.config.disk_ceiling(self.env.home)
+        return self.config.config.disk_limit(self.env.home)
 
     async def disk_alerts(self) -> list[Alert]:
         free = (await asyncio.to_thread(shutil.disk_usage, self.env.home)).free

@@ -29,8 +29,8 @@ from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
 from pknd.storage.repair import repair
-from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.lookup import get_record, stored_versions
 from pknd.storage.store.records.removal import drop_payload
 from pknd.storage.store.records.states import state_of
 from tests.support.disk import files_with
@@ -82,16 +82,16 @@ async def change(who: Inside, page: str, old: str, new: str, title: str | None =
 async def retract_as_released(who: Inside, page: str) -> None:
     """Retract a page whoever wrote on it, as 0.3 does."""
     item = parse_cid(page)
-    audience = who.env.store.read_now(lambda db: state_of(db, item).audience)
+    audience = who.env.store.read_blocking(lambda db: state_of(db, item).audience)
     await write_record(who.daemon, "retraction", Retraction(), audience=audience, item=item)
     await settle()
 
 
 async def drop(admin: Inside, page: str, about: str, *named: str) -> None:
     item, publisher = parse_cid(page), admin.daemon.library.publisher
-    state = admin.env.store.read_now(lambda db: state_of(db, item))
-    records = admin.env.store.read_now(
-        lambda db: [held.record for one in named if (held := get(db, parse_cid(one)))]
+    state = admin.env.store.read_blocking(lambda db: state_of(db, item))
+    records = admin.env.store.read_blocking(
+        lambda db: [held.record for one in named if (held := get_record(db, parse_cid(one)))]
     )
     fields = drop_fields(records, parse_cid(about), state.owner)
     drafts = [UnsignedRecord("drop", state.audience, item, *one, preconditions=()) for one in fields]
@@ -101,9 +101,9 @@ async def drop(admin: Inside, page: str, about: str, *named: str) -> None:
 
 async def place(who: Inside, page: str, *, trash: bool | None = None, path: str | None = None) -> None:
     publisher = who.daemon.library.publisher
-    state = who.env.store.read_now(lambda db: state_of(db, parse_cid(page)))
+    state = who.env.store.read_blocking(lambda db: state_of(db, parse_cid(page)))
     said = Placement(None if trash is None else state.heads if trash else (), path)
-    draft = who.env.store.read_now(lambda db: draft_placement(db, state, said))
+    draft = who.env.store.read_blocking(lambda db: draft_placement(db, state, said))
     await publisher.commit([draft])
     await settle()
 
@@ -265,10 +265,10 @@ async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
     await office.start(chiara)
     await settle()
     [copy], store = await kept(chiara), chiara.env.store
-    [held] = store.read_now(lambda db: versions(db, parse_cid(copy.id)))
+    [held] = store.read_blocking(lambda db: stored_versions(db, parse_cid(copy.id)))
     payload = body_of(held.record).payload
     assert (body_of(held.record).name, copy.have_payload) == ("wing.bin", True) and payload
-    assert store.read_now(lambda db: read_whole(db, store.files, payload)) == data
+    assert store.read_blocking(lambda db: read_payload(db, store.files, payload)) == data
     assert ("Bruno", "kept-after-move") in await events(chiara)
     assert await events(office.people[0]) == [("Bruno", "moved-away")]
 
@@ -346,7 +346,7 @@ async def test_news_count_the_versions_only_of_a_conflict(office: Office) -> Non
     # A version whose text is on its way is news, and no conflict yet.
     await change(bruno, clean, "Two.", "Two and more.")
     await office.stop(bruno, chiara)
-    await anna.env.store.write(lambda db: drop_payload(db, versions(db, parse_cid(clean))[0].rowid))
+    await anna.env.store.write(lambda db: drop_payload(db, stored_versions(db, parse_cid(clean))[0].rowid))
     [told] = await news(anna)
     assert (told.item.author_name, told.item.have_payload, told.heads) == ("Bruno", False, 1)
 

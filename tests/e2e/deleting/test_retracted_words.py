@@ -10,7 +10,7 @@ import pytest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
-from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.engine.backups import list_backups
 from tests.support.disk import files_with
 from tests.support.inside import Inside
 from tests.support.settling import settle
@@ -80,7 +80,7 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
         for person in (ann, ben, cat):
             assert await listed_titles(person.daemon) == {"Staying"}
             assert [word for word in (*PUBLIC, *SEALED) if holding(person, word)] == [], person.name
-            assert len(backups(person.folder)) == 1
+            assert len(list_backups(person.folder)) == 1
             assert "backups" in holding(person, b"Staying")
     for word in (*PUBLIC, *SEALED):
         # Whoever reads the logs learns nothing either, at whatever level.

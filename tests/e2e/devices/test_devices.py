@@ -42,16 +42,16 @@ def somebody(number: int) -> str:
 
 
 def watches(machine: Inside) -> dict[str, str]:
-    return {one.name: one.query for one in machine.env.store.read_now(saved_watches)}
+    return {one.name: one.query for one in machine.env.store.read_blocking(saved_watches)}
 
 
 def is_remembered(machine: Inside, friend: Inside) -> bool:
     me = machine.env.keys.author
 
     def held(one: Inside) -> set[bytes]:
-        return {record.id for record in one.env.store.read_now(lambda db: own_recovery_records(db, me))}
+        return {record.id for record in one.env.store.read_blocking(lambda db: own_recovery_records(db, me))}
 
-    return machine.env.store.read_now(lambda db: is_written(db, me)) and held(machine) <= held(friend)
+    return machine.env.store.read_blocking(lambda db: is_written(db, me)) and held(machine) <= held(friend)
 
 
 async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Path) -> None:
@@ -95,7 +95,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
             assert desk.config.config.lang == "en"
             assert watches(desk) == {}
             assert (await a.network.devices.devices()).devices[1].name == "zinnia"
-            private = [one.key for one in desk.env.store.read_now(epochs) if one.circle == "private"]
+            private = [one.key for one in desk.env.store.read_blocking(epochs) if one.circle == "private"]
             assert len(private) == 2
     for secret in (b"walnut", b"zinnia", *(one.tag for one in private), *(one.secret for one in private)):
         assert not tap.came(secret) and not on_disk(bruno, secret)
@@ -286,7 +286,7 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
                 await settle()
                 assert third.config.config.default_audience == "private"
             newest = {
-                one.key.tag for m in (desk, third) for one in m.env.store.read_now(epochs) if one.current
+                one.key.tag for m in (desk, third) for one in m.env.store.read_blocking(epochs) if one.current
             }
         assert (titles(laptop), watches(laptop)) == ({"Before"}, {})
         assert newest and newest.isdisjoint(keys_at(laptop))

@@ -32,7 +32,7 @@ pytestmark = pytest.mark.slow
 def notes(machine: Inside) -> tuple[int, int]:
     """Count items and versions."""
     question = "SELECT count(DISTINCT item), count(*) FROM record WHERE kind = 'note'"
-    found: tuple[int, int] = machine.env.store.read_now(lambda db: db.execute(question).fetchone())
+    found: tuple[int, int] = machine.env.store.read_blocking(lambda db: db.execute(question).fetchone())
     return found
 
 

@@ -117,12 +117,12 @@ async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> Non
         await befriend(bruno, anna)
         await b.network.exchange.begin_sharing()
         await b.network.channel.connections[anna.env.keys.device].send(
-            m.Own(tuple(bruno.env.store.read_now(setting_blocks)))
+            m.Own(tuple(bruno.env.store.read_blocking(setting_blocks)))
         )
         await write(bruno, "Behind it")
         await settle()
         assert "Behind it" in readable(anna)
-        assert anna.env.store.read_now(setting_blocks) == []
+        assert anna.env.store.read_blocking(setting_blocks) == []
 
 
 @pytest.mark.slow

@@ -15,8 +15,8 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.lookup import of_kind
-from pknd.storage.store.records.removed_devices import is_complete
+from pknd.storage.store.records.lookup import records_of_kind
+from pknd.storage.store.records.removed_devices import is_removal_complete
 from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.links import dial
@@ -38,7 +38,7 @@ async def remove(
 
 def knows_of_removal(friend: Inside, lost: Inside) -> bool:
     gone = (lost.env.keys.author, lost.env.keys.device)
-    is_held = friend.env.store.read_now(lambda db: is_complete(db, *gone))
+    is_held = friend.env.store.read_blocking(lambda db: is_removal_complete(db, *gone))
     return is_held and gone in friend.daemon.social.people.view.removed
 
 
@@ -157,7 +157,9 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
             assert titles(bruno) == {"Shared", "Erased"}
 
             # A friend who gets the second removal first must not delete what the first one kept.
-            held = restored.env.store.read_now(lambda db: of_kind(db, "retraction", laptop.env.keys.author))
+            held = restored.env.store.read_blocking(
+                lambda db: records_of_kind(db, "retraction", laptop.env.keys.author)
+            )
             parts = [removal_part(one.record) for one in held]
             first, second = (set(part.remaining) for part in parts if part and part.remaining)
             assert first < second
@@ -172,7 +174,7 @@ async def test_a_removal_warns_of_contents_that_have_not_arrived(tmp_path: Path)
     async with laptop.running():
         await note(laptop, "Thesis", "public")
         me = laptop.env.keys.author
-        [held] = laptop.env.store.read_now(lambda db: of_kind(db, "note", me))
+        [held] = laptop.env.store.read_blocking(lambda db: records_of_kind(db, "note", me))
     async with desk.running() as a:
         assert "content" not in str((await remove(desk, laptop, dry_run=True)).warnings)
         await a.network.sync.ingest_bundle([held.record.block], me)
@@ -278,7 +280,7 @@ async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
         await remove(desk, laptop)
         assert not (await a.faces.report.status()).removed
         me = desk.env.keys.author
-        removal = desk.env.store.read_now(lambda db: list(of_kind(db, "retraction", me)))
+        removal = desk.env.store.read_blocking(lambda db: list(records_of_kind(db, "retraction", me)))
     async with laptop.running() as removed:
         await removed.network.sync.ingest_bundle([one.record.block for one in removal], me)
         await settle()

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 
 def complete(one: Inside) -> list[Cid]:
     statement = "SELECT cid FROM payload WHERE complete ORDER BY record"
-    return one.env.store.read_now(lambda db: [cid for (cid,) in db.execute(statement)])
+    return one.env.store.read_blocking(lambda db: [cid for (cid,) in db.execute(statement)])
 
 
 @asynccontextmanager

@@ -27,7 +27,7 @@ PEOPLE = ("Ann", "Ben", "Cem", "Dora", "Eli", "Fay")
 
 def notes(one: Inside) -> int:
     return int(
-        one.env.store.read_now(
+        one.env.store.read_blocking(
             lambda db: db.execute("SELECT count(*) FROM record WHERE kind = 'note'").fetchone()[0]
         )
     )

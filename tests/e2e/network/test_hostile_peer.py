@@ -112,7 +112,7 @@ def oversized() -> bytes:
 
 def known(daemon: Inside) -> set[bytes]:
     """The ids of all records that the daemon holds."""
-    rows = daemon.env.store.read_now(lambda db: db.execute("SELECT id FROM record").fetchall())
+    rows = daemon.env.store.read_blocking(lambda db: db.execute("SELECT id FROM record").fetchall())
     return {cid for (cid,) in rows}
 
 
@@ -237,7 +237,7 @@ async def test_a_block_that_is_not_the_one_announced_ends_the_connection(
 
 def kept(daemon: Inside) -> list[object]:
     """Whatever of contents is on the disk."""
-    rows = daemon.env.store.read_now(lambda db: db.execute("SELECT cid FROM block").fetchall())
+    rows = daemon.env.store.read_blocking(lambda db: db.execute("SELECT cid FROM block").fetchall())
     return [*rows, *(path for path in (daemon.folder / "blocks").rglob("*") if path.is_file())]
 
 

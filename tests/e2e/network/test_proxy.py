@@ -21,7 +21,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.network.channel.tunnels import find_tunnel
-from pknd.storage.config.settings import build
+from pknd.storage.config.settings import build_config
 from tests.support.inside import Inside
 from tests.support.machines import join, until_read
 from tests.support.page import anna as anna
@@ -139,7 +139,7 @@ async def test_a_failure_names_the_proxy_and_a_direct_way_still_works(anna, prox
 
 async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch):
     monkeypatch.setenv("no_proxy", ".near.example")
-    config = build({"proxy": "127.0.0.1:3128", "intranet": "firm.example"})
+    config = build_config({"proxy": "127.0.0.1:3128", "intranet": "firm.example"})
     local = ("127.0.0.1", "192.168.1.5", "100.64.0.7", "fe80::1%2", "desk", "desk.local", "a.firm.example")
     for host in (*local, "a.near.example", "a.example\r\nX: y"):
         assert await find_tunnel(lambda: config, host, 7867) is None, host

@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.daemon import Daemon
 from pknd.network.channel import connection
-from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.floors import Floor, raise_author_floor
 from pknd.storage.store.records.ingest import ingest
 from tests.support.inside import Inside
 from tests.support.liar import Liar
@@ -31,7 +31,9 @@ TWO_HOURS = 7_200_000
 
 
 def held(one: Inside, kind: str | None = None) -> set[bytes]:
-    rows = one.env.store.read_now(lambda db: db.execute("SELECT id, kind FROM record WHERE wire").fetchall())
+    rows = one.env.store.read_blocking(
+        lambda db: db.execute("SELECT id, kind FROM record WHERE wire").fetchall()
+    )
     return {cid for cid, its_kind in rows if kind in (None, its_kind)}
 
 
@@ -109,7 +111,7 @@ async def test_a_second_meeting_sends_no_record_whatever_clocks_floors_and_expir
                 " ORDER BY time, id LIMIT 1 OFFSET 3",
                 (ann.env.keys.author,),
             ).fetchone()
-            forget_below(db, ann.env.keys.author, Floor(*row))
+            raise_author_floor(db, ann.env.keys.author, Floor(*row))
 
         await ben.env.store.write(raise_floor)
 

@@ -16,7 +16,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.base.errors import DomainError
 from pknd.library.remarks.verdicts import YEAR_MS
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside
 from tests.support.machines import meet
 from tests.support.office import Office, circles, open_office
@@ -46,7 +46,7 @@ async def page(office: Office) -> AsyncIterator[Browser]:
 async def reaches(written: Published | Remark, *readers: Inside) -> str:
     await settle()
     for one in readers:
-        assert await one.env.store.read(lambda db: get(db, parse_cid(written.id)))
+        assert await one.env.store.read(lambda db: get_record(db, parse_cid(written.id)))
     return written.id
 
 

@@ -188,7 +188,7 @@ async def test_a_watch_goes_along_to_other_readers_and_ends_with_erasure_or_leav
         )
         await delete(anna, code, for_good=True)
         assert await watched(bruno) == {("board", "/hr"), ("board", "Plan")}
-        marked = bruno.env.store.read_now(lambda db: db.execute("SELECT item FROM read_mark").fetchall())
+        marked = bruno.env.store.read_blocking(lambda db: db.execute("SELECT item FROM read_mark").fetchall())
         assert marked == []
         await told(bruno)
         for item in (pay, plan):

@@ -47,7 +47,7 @@ def of_each_kind(person: Person) -> Iterator[Record]:
 
 def held(person: Inside, author: AuthorId) -> dict[str, int]:
     query = "SELECT kind, sum(length(block)) FROM record WHERE author = ? GROUP BY kind"
-    return person.env.store.read_now(lambda db: dict(db.execute(query, (author,))))
+    return person.env.store.read_blocking(lambda db: dict(db.execute(query, (author,))))
 
 
 async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_room(tmp_path: Path) -> None:

@@ -55,7 +55,7 @@ def sealed_names(person: Inside, *, besides: AuthorId) -> dict[str, list[Cid]]:
     }
 
     def named(sql: str) -> list[Cid]:
-        rows = person.env.store.read_now(lambda db: db.execute(sql, (besides,)).fetchall())
+        rows = person.env.store.read_blocking(lambda db: db.execute(sql, (besides,)).fetchall())
         return [Cid(cid) for (cid,) in rows]
 
     return {name: named(sql) for name, sql in statements.items()}
@@ -128,7 +128,7 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
             assert not tap.came(words), words
             assert not on_disk(cat, words), words
         for cid in names["records"]:
-            [(block,)] = ann.env.store.read_now(
+            [(block,)] = ann.env.store.read_blocking(
                 lambda db, c=cid: db.execute("SELECT block FROM record WHERE id = ?", (c,)).fetchall()  # type: ignore[misc]
             )
             assert not tap.came(block)

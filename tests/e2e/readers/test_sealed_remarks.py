@@ -53,7 +53,9 @@ async def shared_note(a: Daemon, *readers: Inside) -> str:
 
 def names(person: Inside, which: str) -> set[bytes]:
     """The short ids of records that somebody holds: whoever names one in whatever way sends these bytes."""
-    rows = person.env.store.read_now(lambda db: db.execute(f"SELECT id FROM record WHERE {which}").fetchall())
+    rows = person.env.store.read_blocking(
+        lambda db: db.execute(f"SELECT id FROM record WHERE {which}").fetchall()
+    )
     return {short_id(Cid(cid)) for (cid,) in rows}
 
 
@@ -120,7 +122,7 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
                 assert on_disk(dora, words.encode())
             await in_step(o, peers=2)
             # Bruno trusts Otto, who has the grants of that circle and of no other.
-            assert {epoch.circle for epoch in otto.env.store.read_now(epochs)} == {"trusted"}
+            assert {epoch.circle for epoch in otto.env.store.read_blocking(epochs)} == {"trusted"}
             sealed = names(anna, "scope <> x''") | names(bruno, "scope <> x''")
             sealed -= names(otto, "kind = 'grant'")
             assert len(sealed) > 12

@@ -11,7 +11,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import dag_cbor_cid, did_key
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.disk import small_volume
 from tests.support.homes import occupy
 from tests.support.inside import Inside
@@ -38,7 +38,7 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
             link = await peer.party.network.dial("127.0.0.1", daemon.network.channel.port)
             device = dag_cbor_cid(peer.party.device_record)
             await settle()
-            assert ann.env.store.read_now(lambda db: get(db, device)) is not None
+            assert ann.env.store.read_blocking(lambda db: get_record(db, device)) is not None
             ballast = occupy(volume)
             notes = [
                 peer.note(f"Pushed {number}", time=ann.now() - 10_000 + number, excerpt="x" * 900)
@@ -64,6 +64,8 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
             )
             await peer.push(link, notes)
             await settle()
-            assert ann.env.store.read_now(lambda db: all(get(db, note.id) is not None for note in notes))
+            assert ann.env.store.read_blocking(
+                lambda db: all(get_record(db, note.id) is not None for note in notes)
+            )
     finally:
         await peer.party.network.stop()

@@ -19,7 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.review import SharingReview
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
-from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.engine.backups import list_backups
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import HOMES, back_up, go_back
 from tests.support.inside import Inside, until
@@ -148,7 +148,7 @@ async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: s
     async with anna.running():
         await anna.env.store.maintain(now=anna.now())
         await settle()
-        assert backups(anna.folder)
+        assert list_backups(anna.folder)
         assert not await is_paused(anna)
     database = Home(anna.folder).database
     if mishap == "repaired":
@@ -157,7 +157,7 @@ async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: s
     elif mishap == "lost":
         database.unlink()
     else:
-        shutil.copyfile(backups(anna.folder)[0], database)
+        shutil.copyfile(list_backups(anna.folder)[0], database)
     for offset in (0, YEAR_MS):
         anna.offset = offset
         async with anna.running():

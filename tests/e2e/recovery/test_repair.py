@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.items import PublishRequest
-from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.engine.backups import list_backups
 from tests.support.harness import PKN, Node, running, wait_for
 from tests.support.inside import Inside
 
@@ -48,7 +48,7 @@ def test_the_advice_repairs_a_home_and_starts_the_daemon_as_it_was(tmp_path: Pat
         sound = anna.run("repair")
         assert (sound.returncode, sound.stdout) == (0, "The database is sound; nothing was changed\n")
         # The damage may hit the definitions of the tables, without which nothing else can be read.
-        wait_for("a backup", lambda: bool(backups(anna.home)))
+        wait_for("a backup", lambda: bool(list_backups(anna.home)))
         anna.stop()
         harm(anna.home / "pkn.db")
         refused = anna.run("up", "--listen", "127.0.0.1:0", "--no-mdns")
@@ -100,7 +100,7 @@ def test_repairs_and_starts_at_once_lose_nothing(tmp_path: Path) -> None:
     anna = Node("Anna", tmp_path)
     with running(anna):
         fill(anna, tmp_path / "notes")
-        wait_for("a backup", lambda: bool(backups(anna.home)))
+        wait_for("a backup", lambda: bool(list_backups(anna.home)))
         anna.stop()
     harm(anna.home / "pkn.db")
     up = ("up", "--listen", "127.0.0.1:0", "--no-mdns")

@@ -97,7 +97,7 @@ async def test_a_program_that_speaks_a_further_version_shares_everything_with_th
 
 
 def noted(one: Inside) -> list[object]:
-    return one.env.store.read_now(
+    return one.env.store.read_blocking(
         lambda db: db.execute("SELECT id FROM record WHERE kind = 'note'").fetchall()
     )
 
@@ -130,7 +130,7 @@ async def test_what_a_newer_program_adds_to_a_record_is_kept_and_passed_on_by_th
         await new.env.store.write(lambda db: ingest(db, record, now=new.now()))
         await a.network.channel.dial("127.0.0.1", b.network.channel.port)
         await until("the note", lambda: len(noted(old)) == 1)
-        [(block,)] = old.env.store.read_now(
+        [(block,)] = old.env.store.read_blocking(
             lambda db: db.execute("SELECT block FROM record WHERE kind = 'note'").fetchall()
         )
         assert block == record.block

@@ -16,8 +16,8 @@ from pkn_protocol.records.ids import cid_text, did_key, raw_cid
 from pkn_protocol.records.model import Payload, Retraction
 from pkn_protocol.text.analysis import analyse
 from pknd.network.channel.connection import Connection
-from pknd.storage.store.index.doubted_authors import all_doubted
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.index.doubted_authors import all_doubted_authors
+from pknd.storage.store.records.lookup import get_by_rowid
 from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import linked, taken
@@ -205,13 +205,13 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         await settle()
         assert len(rows(ben)) == len(files) + 3
         for rowid in rows(ben):
-            held = ben.env.store.read_now(lambda db, rowid=rowid: get_row(db, rowid))  # type: ignore[misc]
+            held = ben.env.store.read_blocking(lambda db, rowid=rowid: get_by_rowid(db, rowid))  # type: ignore[misc]
             assert held is not None
             assert await b.network.fetcher.fetch(held, 10.0), held.record.body
         await settle()
         unread = "SELECT 1 FROM unread_document"
-        assert not ben.env.store.read_now(lambda db: db.execute(unread).fetchall())
-        assert not ben.env.store.read_now(all_doubted)
+        assert not ben.env.store.read_blocking(lambda db: db.execute(unread).fetchall())
+        assert not ben.env.store.read_blocking(all_doubted_authors)
         assert b.social.people.view.doubted == frozenset()
         assert await found_titles(b, "vortices", peers=0) == ["Swirls"]
 
@@ -219,7 +219,7 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
 def rows(one: Inside) -> list[int]:
     return [
         rowid
-        for (rowid,) in one.env.store.read_now(
+        for (rowid,) in one.env.store.read_blocking(
             lambda db: db.execute("SELECT record FROM payload ORDER BY record").fetchall()
         )
     ]

@@ -18,7 +18,7 @@ from pknd.daemon import Daemon
 from pknd.network.contents.fetcher import BACKGROUND_INTERVAL_S
 from pknd.network.contents.withheld_texts import STRIKE_LIMIT
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside, until
 from tests.support.liar import Liar
 from tests.support.links import linked
@@ -115,7 +115,7 @@ async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetch
         await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
         await liar.push(link, [honest, *newer])
         await settle()
-        assert ann.env.store.read_now(lambda db: is_here(db, honest))
+        assert ann.env.store.read_blocking(lambda db: is_here(db, honest))
 
 
 async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
@@ -141,11 +141,11 @@ async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
             await friend.push(other, [honest])
             # The network gives a silent transfer up only after half a minute.
             async with asyncio.timeout(15):
-                await until("the text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
+                await until("the text", lambda: ann.env.store.read_blocking(lambda db: is_here(db, honest)))
 
 
 def is_here(db: sqlite3.Connection, record: Record) -> bool:
-    held = get(db, record.id)
+    held = get_record(db, record.id)
     return held is not None and is_complete(db, held.rowid)
 
 

@@ -16,11 +16,11 @@ from playwright.sync_api import expect
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import did_key, parse_cid, parse_did_key
 from pkn_protocol.records.model import Comment, Item, Profile
-from pknd.storage.store.contents.missing import missing_rows
+from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index.embeddings import choose_model
 from pknd.storage.store.index.index import language_totals
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.trees import used_by
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.trees import lists_in_use
 from pknd.storage.store.settings import LEADS_BY_DEFAULT
 from pknd.storage.store.social.people import set_opinion
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
@@ -63,7 +63,7 @@ def invent(friend, records):
     def store(db):
         for author in {record.author for record in records}:
             set_opinion(db, author, "trusted", None, env.now())
-        ingest_many(db, [Arrival(record) for record in records], now=env.now())
+        ingest_many(db, [IncomingRecord(record) for record in records], now=env.now())
 
     run(env.store.write(store))
     run(friend.inside.daemon.social.people.circles_changed(()))
@@ -137,8 +137,8 @@ def test_leads_choose_no_language_fill_no_sidebar_and_miss_no_text(chain):
     assert anna.pkn("status")["leads"]["summaries"] == 2
     assert run(store.read(language_totals)) == before
     assert run(anna.inside.daemon.finding.queries.suggest_model()) == "english"
-    assert not run(store.read(lambda db: used_by(db, anna.inside.env.keys.author))).bookmarks
-    assert run(store.read(missing_rows)) == []
+    assert not run(store.read(lambda db: lists_in_use(db, anna.inside.env.keys.author))).bookmarks
+    assert run(store.read(missing_content_rows)) == []
 
 
 @slow
@@ -291,7 +291,7 @@ def test_a_note_below_a_floor_opens_and_the_floor_goes_with_trust(chain):
     author = Person("Bea")
     author.author, author.device = env.keys.author, env.keys.device_key
     notes = [author.note(f"Diary {number}", time=env.now() + number, excerpt=filler) for number in range(700)]
-    run(env.store.write(lambda db: ingest_many(db, [*map(Arrival, notes)], now=env.now())))
+    run(env.store.write(lambda db: ingest_many(db, [*map(IncomingRecord, notes)], now=env.now())))
     settle(70)
     assert found(anna, "autoclave") == [] and 400 < anna.pkn("status")["leads"]["summaries"] < 700
     assert "vinegar" in opened(anna)["text"]

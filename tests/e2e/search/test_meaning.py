@@ -182,7 +182,7 @@ async def test_an_edit_embeds_its_changed_passages_alone(
     [hit] = (await ask(anna, "Where can I park my car at the office?")).hits
     assert hit.passage and "may leave their vehicles" in hit.passage
     # An edit and its erasure come before the model has a turn.
-    monkeypatch.setattr("pknd.storage.store.index.embeddings.has_waiting", lambda _: False)
+    monkeypatch.setattr("pknd.storage.store.index.embeddings.has_queued", lambda _: False)
     await items.edit(office, EditRequest(text="# Office\n\nIt is closed."))
     count = "SELECT count(*) FROM former_embedding"
     assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (1,)

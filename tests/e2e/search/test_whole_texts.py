@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.term_vector import TermVector
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.postings import name_of
+from pknd.storage.store.index.postings import name_key
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 
@@ -32,7 +32,7 @@ def has_word(node: InsideNode, word: str) -> bool:
         if any(TermVector(*row).counts(frozenset({stem})) for row in vectors):
             return True
         index = IndexReader(db)
-        return any(len(index.list_of(number)) for number in (stem, name_of(stem)))
+        return any(len(index.posting_list(number)) for number in (stem, name_key(stem)))
 
 
 def test_friends_find_each_others_notes_by_every_word_until_they_are_taken_back(tmp_path: Path) -> None:

@@ -190,7 +190,7 @@ async def test_a_restored_admin_admits_nobody_before_comparing(office: Office, t
     await office.stop(anna, bruno, chiara)
     anna.folder = tmp_path / "copy"
     await office.start(anna)
-    await anna.env.store.pause.own_record_returned(anna.now(), now=anna.now())
+    await anna.env.store.pause.on_unknown_own_record(anna.now(), now=anna.now())
     await anna.env.store.pause.end()
     await meet(dario, anna)
     assert await join(dario, office.link) is JoinState.TRYING

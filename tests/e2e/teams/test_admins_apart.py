@@ -92,7 +92,7 @@ async def test_a_founder_restored_to_the_rosters_admits_again(tmp_path: Path, da
         await office.stop(anna, bruno, chiara)
         anna.folder = tmp_path / "copy"
         await office.start(anna)
-        await anna.env.store.pause.own_record_returned(anna.now(), now=anna.now() + days_ahead * DAY_MS)
+        await anna.env.store.pause.on_unknown_own_record(anna.now(), now=anna.now() + days_ahead * DAY_MS)
         await office.start(bruno)
         await compare(anna, bruno)
         await write(bruno, "Meanwhile", "aero")
@@ -129,7 +129,7 @@ async def test_a_removed_founder_cannot_move_the_past_into_another_circle(office
     anna, bruno, chiara, dario = office.people
     await circles(bruno).remove("aero", CircleRequest(("Anna",)))
     readers = {bruno.env.keys.author: 0}
-    old = anna.env.store.read_now(epochs)
+    old = anna.env.store.read_blocking(epochs)
 
     def rosters(db: sqlite3.Connection) -> list[Record]:
         written = []

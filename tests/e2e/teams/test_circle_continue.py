@@ -38,7 +38,7 @@ async def aero(person: Inside) -> Circle:
 
 
 def is_offered(person: Inside) -> bool:
-    return bool(person.env.store.read_now(continuations))
+    return bool(person.env.store.read_blocking(continuations))
 
 
 def size(person: Inside) -> int:

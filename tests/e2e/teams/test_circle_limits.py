@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.social.circles.renewal import renew_circles
 from pknd.social.circles.rosters import take_rosters
 from pknd.social.trust.own_circles import sign_grants
-from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.records.lookup import records_of_kind
 from pknd.storage.store.social.circles import epochs_of
 from tests.support.forging import key_of
 from tests.support.inside import Inside
@@ -114,7 +114,7 @@ async def test_the_past_of_a_circle_has_nothing_of_a_deleted_one_of_its_name(tmp
         assert [one.past for one in circle.members] == [True]
         # Whoever has the key of an epoch opens the earlier keys in all of its grants.
         new = await key_of(a, *a.social.people.view.circles)
-        for grant in await anna.env.store.read(lambda db: list(of_kind(db, "grant"))):
+        for grant in await anna.env.store.read(lambda db: list(records_of_kind(db, "grant"))):
             assert not {old, new} <= set(open_grant(grant.record, anna.env.keys.device_key))
         await settle()
         assert titles(bruno) == {"New"}

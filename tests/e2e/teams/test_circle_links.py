@@ -18,7 +18,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
 from pknd.base.errors import DomainError
 from pknd.social.circles.rosters import write_roster
-from pknd.storage.store.settings import REACH
+from pknd.storage.store.settings import PEER_REACHABILITY
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, opinions, readable, write
@@ -103,7 +103,9 @@ async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(
                 bruno.env.keys.author
             ]
             device = bruno.env.keys.device.hex().encode()
-            assert device in chiara.env.store.read_now(lambda db: str(REACH.get(db)).encode())
+            assert device in chiara.env.store.read_blocking(
+                lambda db: str(PEER_REACHABILITY.get(db)).encode()
+            )
             await write(chiara, "Wings", "aero")
     async with bruno.running(), chiara.running():
         await settle()
@@ -130,7 +132,7 @@ async def test_a_link_that_is_over_changes_nothing(team: Team, word: str) -> Non
     elif word == "missing":
         link = link[:-9]
     elif word == "restored":
-        await anna.env.store.pause.own_record_returned(anna.now(), now=anna.now())
+        await anna.env.store.pause.on_unknown_own_record(anna.now(), now=anna.now())
         await anna.env.store.pause.end()
     else:
         await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))

@@ -19,7 +19,7 @@ from pknd.network.contents import mirror
 from pknd.network.reach.holders import reach_holder
 from pknd.social.circles.holders import kept_files
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.inside import Inside, until
 from tests.support.machines import key, meet, readable
 from tests.support.page import Browser, anna, browser
@@ -73,7 +73,7 @@ async def work(person: Inside) -> CircleWork:
 
 def holders(person: Inside) -> set[bytes]:
     view = person.daemon.social.people.view
-    files = person.env.store.read_now(lambda db: kept_files(db, view, view.circles, now=person.now()))
+    files = person.env.store.read_blocking(lambda db: kept_files(db, view, view.circles, now=person.now()))
     return {one for kept in files for one in kept.holders}
 
 
@@ -176,7 +176,7 @@ async def test_a_reader_dials_a_holder_who_is_no_neighbour(anna: Inside, tmp_pat
         await file(anna, 1000)
         await settle()
         assert titles(bruno) == {"Tunnel"}
-        [held] = bruno.env.store.read_now(lambda db: list(of_kind(db, "file")))
+        [held] = bruno.env.store.read_blocking(lambda db: list(records_of_kind(db, "file")))
         b.network.dialer.add_addresses(
             anna.env.keys.device, [("127.0.0.1", anna.daemon.network.channel.port)], "manual"
         )

@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.forging import write_record
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, write
@@ -90,7 +90,7 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
 
         # His program could be altered. The next departure must not list these as an admin's.
         publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles
-        held = bruno.env.store.read_now(lambda db: get(db, parse_cid(other)))
+        held = bruno.env.store.read_blocking(lambda db: get_record(db, parse_cid(other)))
         assert held is not None
         item = held.record.id
         await write_record(bruno.daemon, "note", Item("Spoilt"), audience=circle, item=item, replaces=(item,))

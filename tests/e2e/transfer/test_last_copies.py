@@ -11,7 +11,7 @@ import pytest
 
 import pkn_client
 from pkn_protocol.control.work import ImportRequest
-from pknd.storage.backup.rotation import KEPT, add_backup
+from pknd.storage.backup.rotation import KEPT_NIGHTLY_BACKUPS, add_backup
 from pknd.storage.home import Home
 from tests.support.disk import files_with
 from tests.support.homes import back_up, go_back
@@ -107,9 +107,9 @@ async def test_a_backup_that_lacks_a_file_says_so_and_displaces_no_whole_one(tmp
         await back_up(anna)
         whole, by_hand = night(0), (tmp_path / "anna.backup").read_bytes()
         scan.unlink()
-        for day in range(1, KEPT + 2):
+        for day in range(1, KEPT_NIGHTLY_BACKUPS + 2):
             night(day)
-        assert whole.exists() and len(list(nights.iterdir())) == KEPT + 1
+        assert whole.exists() and len(list(nights.iterdir())) == KEPT_NIGHTLY_BACKUPS + 1
         await back_up(anna)
         assert (tmp_path / "anna.backup").read_bytes() == by_hand
         assert f"anna.incomplete.backup, lacks {scan}" in await alerts()

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.storage.home import open_home
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.life.wiki.steps import need
 from tests.life.wiki.team import CIRCLE, MARKER, Page, Team
 from tests.support import settling
@@ -66,6 +66,6 @@ async def _session(team: Team, page: Page, people: list[Member]) -> None:
         for secret in (one for one in team.secrets.values() if one.page is page):
             secret.versions[published.id] = name
             secret.keepers |= {name} if secret.is_erased else set()
-        version = people[0].env.store.read_now(lambda db: get(db, parse_cid(published.id)))
+        version = people[0].env.store.read_blocking(lambda db: get_record(db, parse_cid(published.id)))
         assert version is not None and isinstance(version.record.body, Item)
         assert people[1].env.keys.author in version.record.body.writers

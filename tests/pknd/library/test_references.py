@@ -12,7 +12,7 @@ from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 
@@ -45,7 +45,7 @@ async def test_four_characters_name_an_item_where_they_are_unique(tmp_path: Path
         later = bea.record(
             "note", Item("Tides!", lang="en"), time=NOW + 1, item=missing.id, replaces=(missing.id,)
         )
-        arrivals = [Arrival(bea.device_record()), Arrival(later)]
+        arrivals = [IncomingRecord(bea.device_record()), IncomingRecord(later)]
         await inside.env.store.write(lambda db: ingest_many(db, arrivals, now=inside.now()))
         short = cid_text(missing.id).removeprefix(BEGINNING)
         assert await shown(short[:6]) == cid_text(later.id)

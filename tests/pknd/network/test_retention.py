@@ -21,11 +21,11 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.contents.blocks import has_block, is_complete, put_block, set_complete
-from pknd.storage.store.records.floors import Floor, floor_of, forget_below
+from pknd.storage.store.records.floors import Floor, floor_of, raise_author_floor
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.retention import lift_floors, usage
-from pknd.storage.store.social.peers import met
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.retention import disk_usage, lift_floors
+from pknd.storage.store.social.peers import record_connection
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 
@@ -67,7 +67,7 @@ class Kept:
         return await self.take(person, person.note(title, payload=payload, **dict[str, Any](fields)), content)
 
     async def holds(self, record: Record) -> bool:
-        return await self.env.store.read(lambda db: get(db, record.id) is not None)
+        return await self.env.store.read(lambda db: get_record(db, record.id) is not None)
 
     async def holds_content(self, content: bytes) -> bool:
         return await self.env.store.read(lambda db: has_block(db, raw_cid(content)))
@@ -92,7 +92,9 @@ async def test_a_stranger_not_seen_for_a_month_is_forgotten_and_a_friend_is_not(
     kept.now += 31 * DAY
     device = DeviceId(visitor.device.public)
     await kept.env.store.write(
-        lambda db: met(db, device, visitor.author, address=None, found="mdns", version="1", now=kept.now)
+        lambda db: record_connection(
+            db, device, visitor.author, address=None, found_via="mdns", version="1", now=kept.now
+        )
     )
     await kept.retention.maintain()
     assert not await kept.holds(gone)
@@ -144,7 +146,7 @@ async def test_contents_of_the_farthest_and_oldest_make_room_first_and_own_never
     kept.near[me.author] = 0
     await kept.note(me, "Mine", own)
     me_now = kept.env.keys.author
-    kept.max_disk = (await kept.env.store.read(lambda db: usage(db, me_now))).others + 10_000
+    kept.max_disk = (await kept.env.store.read(lambda db: disk_usage(db, me_now))).others + 10_000
     await kept.retention.make_room(50_000)
     assert [name for name, content in contents.items() if await kept.holds_content(content)] == [
         name for name in contents if name != "far old"
@@ -204,7 +206,7 @@ async def test_who_is_trusted_now_is_wanted_whole_again(kept: Kept) -> None:
     person = Person("Stranger")
     old = await kept.note(person, "Old", time=NOW - 5000)
     new = await kept.note(person, "New", time=NOW)
-    await kept.env.store.write(lambda db: forget_below(db, person.author, Floor(new.time, new.id)))
+    await kept.env.store.write(lambda db: raise_author_floor(db, person.author, Floor(new.time, new.id)))
     assert not await kept.holds(old)
     tight, ample = Quota(len(new.block) + 10), Quota(10_000_000)
     assert not await kept.env.store.write(lambda db: lift_floors(db, lambda _: tight))

@@ -20,16 +20,16 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.recovery import KnownPerson, SelfState, recovery_records
 from pknd.base.advice import in_words
 from pknd.storage import repair as module
-from pknd.storage.keys.device_record import keep_device_record
+from pknd.storage.keys.device_record import save_device_record
 from pknd.storage.keys.secrets import write_private
-from pknd.storage.repair import Repair, check, repair
+from pknd.storage.repair import RepairReport, check, repair
 from pknd.storage.store.contents.blocks import put_block, set_complete
-from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.engine.backups import list_backups
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.engine.salvage import KEPT, KEPT_WORDS, SET_UP
+from pknd.storage.store.engine.salvage import KEPT_WORDS_TABLES, MERGED_TABLES, SETUP_TABLES
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.records.lookup import store_counts
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.sources.source_files import Source, SourceFile, put_sources, was_retracted
 from pknd.storage.store.store import Store
@@ -77,7 +77,7 @@ async def home(whole: Path, tmp_path: Path) -> Path:
         await store.close()
         (whole / "keys").mkdir()
         (whole / "keys" / "author.pub").write_text(anna.author.hex())
-        for backup in backups(whole)[1:]:
+        for backup in list_backups(whole)[1:]:
             backup.unlink()
     copy = tmp_path / "it's a home"
     shutil.copytree(whole, copy)
@@ -110,7 +110,7 @@ def first_page(path: Path) -> None:
 def items(home: Path) -> int:
     db = open_database(home / "pkn.db")
     try:
-        return counts(db).items
+        return store_counts(db).items
     finally:
         db.close()
 
@@ -157,7 +157,7 @@ def test_what_can_be_read_comes_back(
     assert {path.name for path in home.iterdir()} <= {"pkn.db", "backups", "blocks", "damaged", "keys"}
     # Again changes nothing.
     before = contents(home)
-    assert repair(home, now=NOW) == Repair()
+    assert repair(home, now=NOW) == RepairReport()
     assert contents(home) == before
 
 
@@ -183,7 +183,7 @@ async def test_a_backup_brings_back_no_file_name_of_what_was_retracted_since(hom
     await store.write(lambda db: ingest(db, anna.retraction(note.id), now=NOW))
     assert await store.erase_traces()
     await store.close()
-    for backup in backups(home):
+    for backup in list_backups(home):
         backup.unlink()
     (home / "kept").rename(kept)
     no_header(home / "pkn.db")
@@ -199,14 +199,14 @@ def test_a_volume_that_is_full_at_the_end_leaves_the_home_as_it_was(
     middle(home / "pkn.db")
     before = contents(home)
     resource = pytest.importorskip("resource")
-    fill, (soft, hard) = module._fill, resource.getrlimit(resource.RLIMIT_FSIZE)
+    fill, (soft, hard) = module._fill_new_database, resource.getrlimit(resource.RLIMIT_FSIZE)
 
     def fill_up(*given: Any) -> None:
         fill(*given)
         # The log has room, the larger database has not.
         resource.setrlimit(resource.RLIMIT_FSIZE, (64 * PAGE, hard))
 
-    monkeypatch.setattr(module, "_fill", fill_up)
+    monkeypatch.setattr(module, "_fill_new_database", fill_up)
     try:
         with pytest.raises(sqlite3.OperationalError):
             repair(home, now=NOW)
@@ -256,7 +256,11 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     db = open_database(home / "pkn.db")
     tables = {name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")}
     db.close()
-    assert {name for name in tables if "sqlite_" not in name} == made | {*SET_UP, *KEPT, *KEPT_WORDS}
+    assert {name for name in tables if "sqlite_" not in name} == made | {
+        *SETUP_TABLES,
+        *MERGED_TABLES,
+        *KEPT_WORDS_TABLES,
+    }
 
 
 KILLED = """
@@ -342,7 +346,7 @@ async def test_trust_that_was_withdrawn_after_the_backup_stays_withdrawn(home: P
 def test_own_records_come_back_although_the_one_of_their_device_is_lost(home: Path) -> None:
     anna = Person("Anna")
     write_private(home / "keys" / "device.key", anna.device.seed.hex().encode())
-    keep_device_record(home / "keys", anna.device_record().block)
+    save_device_record(home / "keys", anna.device_record().block)
     shutil.rmtree(home / "backups")
     with contextlib.closing(sqlite3.connect(home / "pkn.db")) as db:
         db.execute("UPDATE record SET block = x'00' WHERE kind = 'device'")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from packaging.version import Version
 
-from pknd.storage.store.engine.database import owner_of
+from pknd.storage.store.engine.database import read_database_owner
 from pknd.storage.store.errors import StoreTooNew
 
 _RECEIPT = "uv-receipt.toml"
@@ -37,7 +37,7 @@ def find_newer(version: str, programs: Iterable[Path], home: Path) -> Path | Non
                 return program
     try:
         if (home / "pkn.db").exists():
-            owner_of(home / "pkn.db")
+            read_database_owner(home / "pkn.db")
     except StoreTooNew:
         return home
     return None

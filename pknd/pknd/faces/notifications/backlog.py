@@ -18,11 +18,11 @@ from pknd.finding.news.service import LineReader, NewsFeed
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.news.unread import Unseen
-from pknd.storage.store.records.lookup import get_row
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.news.unread import NewsEntry
+from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version
-from pknd.storage.store.settings import NOTIFIED
+from pknd.storage.store.settings import NOTIFIED_ENTRIES
 
 _NAMED = 3
 """Entries that the notification of a burst names."""
@@ -44,7 +44,7 @@ class Pending:
 class Backlog:
     def __init__(self, env: Environment, people: CurrentView, news: NewsFeed, screen: str) -> None:
         self._env, self._people, self._news = env, people, news
-        self._notified = NOTIFIED.of(screen)
+        self._notified = NOTIFIED_ENTRIES.of(screen)
         self._keys: dict[int, bytes] = {}
         """The keys of unread entries by their numbers, which saves reading each record again."""
 
@@ -109,12 +109,12 @@ def _date_keys(request: ReadRequest, today: date) -> set[bytes]:
     return {_key(request.id, request.due, days < 0)} if days <= 1 else set()
 
 
-def _news_key(db: sqlite3.Connection, entry: Unseen) -> bytes:
+def _news_key(db: sqlite3.Connection, entry: NewsEntry) -> bytes:
     """An edited comment keeps its key. One person's edits of a page share a key for a day."""
     piece = entry.piece
     is_mention = piece.reason is Reason.MENTION
-    if piece.remark and (held := get_row(db, entry.rowid)):
-        return _key(name_of(held.record), is_mention)
+    if piece.remark and (held := get_by_rowid(db, entry.rowid)):
+        return _key(first_version_id(held.record), is_mention)
     return (
         _key(piece.item) if is_mention else _key(piece.item, piece.author, piece.event, piece.time // _DAY_MS)
     )

@@ -55,7 +55,7 @@ from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
 from pknd.formats.html.renderer import Renderer, program_stamp
 from pknd.social.trust.audiences import audience_label
-from pknd.storage.store.changes import Changes, Topic
+from pknd.storage.store.changes import ChangeNotifier, Topic
 
 COOKIE = web.RequestKey("cookie", str)
 UNREAD = web.RequestKey("unread", int)
@@ -213,7 +213,7 @@ class Face:
         *,
         now: Callable[[], int],
         random_bytes: Callable[[int], bytes],
-        changes: Changes,
+        changes: ChangeNotifier,
         home: Path,
     ) -> None:
         self.services = services

@@ -25,9 +25,9 @@ from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import bytes_used, is_complete
+from pknd.storage.store.contents.blocks import is_complete, sum_record_bytes
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import StoredRecord, decoded, get
+from pknd.storage.store.records.lookup import StoredRecord, decode_stored, get_record
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.social.leads import is_hidden_lead
@@ -70,9 +70,9 @@ class GoBetween:
         self, asker: AuthorId, with_devices: bool, db: sqlite3.Connection, cid: Cid, blocks: list[bytes]
     ) -> list[bytes]:
         """Add a forwarded hit or an author's name for a friend. Keep copies and leads from others."""
-        if blocks and self._would_reveal_lead(db, asker, decoded(blocks[-1])):
+        if blocks and self._would_reveal_lead(db, asker, decode_stored(blocks[-1])):
             return []
-        view, stored = self._people.view, get(db, cid) if blocks else None
+        view, stored = self._people.view, get_record(db, cid) if blocks else None
         if stored and (stored.record.is_item or stored.record.kind == "comment"):
             copy = copy_of(db, stored.record.item_id)
             is_withheld = (
@@ -111,7 +111,7 @@ class GoBetween:
         if through.content:
             stored = await read(
                 lambda db: (
-                    get(db, cid)
+                    get_record(db, cid)
                     if cid
                     in {
                         record.id
@@ -140,7 +140,7 @@ class GoBetween:
         payload = body_of(version.record).payload if version.record.is_item else None
         if payload is None or await self._env.store.read(lambda db: is_complete(db, version.rowid)):
             return "nothing"
-        read_stored_bytes = partial(self._env.store.read, lambda db: bytes_used(db, version.rowid))
+        read_stored_bytes = partial(self._env.store.read, lambda db: sum_record_bytes(db, version.rowid))
         if payload.size > MAX_RELAYED_BYTES or not self._charge_bytes(
             asker, max(0, payload.size - await read_stored_bytes())
         ):

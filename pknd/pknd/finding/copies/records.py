@@ -18,20 +18,26 @@ from pkn_protocol.trust.leads import MAX_LEADS_BYTES
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, STRANGER_BYTES, Caps
 from pknd.library.versions.item_text import load_full_history, load_versions
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.records.audience_changes import notice_of
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.records.audience_changes import redirect_notice_of
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.floors import without_floors
-from pknd.storage.store.records.lookup import StoredRecord, current, decoded, travelling, versions
+from pknd.storage.store.records.lookup import (
+    StoredRecord,
+    current_record,
+    decode_stored,
+    get_wire_record,
+    stored_versions,
+)
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.records.supplied import (
-    CONFIRMED_MS,
+    COPY_LIFETIME_MS,
     Copy,
     copy_of,
-    is_of_lead,
     is_shared,
+    is_synced_from_lead,
     put_copy,
     supplied_records,
 )
@@ -79,7 +85,7 @@ def copy_for_lead_item(db: sqlite3.Connection, version: Record, view: PeopleView
 def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId]) -> list[Record]:
     """List a public item's current version, trash and retraction, if it is a copy or by one of `authors`."""
     current_head, copy = current_version(db, item), copy_of(db, item)
-    main_version = current_head.record if current_head and current_head.head else notice_of(db, item)
+    main_version = current_head.record if current_head and current_head.head else redirect_notice_of(db, item)
     if main_version and (
         main_version.audience or (copy.lapsed if copy else main_version.author not in authors)
     ):
@@ -88,7 +94,7 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
         f"{_SELECT_PUBLIC} item = ? AND +kind IN {_ITEM_STATUS_KINDS} ORDER BY time DESC LIMIT ?",
         (item, _MAX_RECORDS_PER_KIND),
     )
-    return [*filter(None, [main_version]), *(decoded(block) for (block,) in rows)]
+    return [*filter(None, [main_version]), *(decode_stored(block) for (block,) in rows)]
 
 
 def state_records(
@@ -125,7 +131,7 @@ def state_records(
         f" AND +scope = x'' ORDER BY coalesce(mark, '') IN {tuple(MARK_TEXTS)} DESC, time DESC, id",
         (item,),
     )
-    comment_ids = [cid for cid, author in rows if author in commenters or (copy and copy.lists(cid))]
+    comment_ids = [cid for cid, author in rows if author in commenters or (copy and copy.lists_record(cid))]
     comments = load_sendable(comment_ids[:_MAX_COMMENTS])
     fitting_count = sum(
         size <= _MAX_COMMENTS_BYTES for size in accumulate(len(comment.block) for comment in comments)
@@ -140,7 +146,7 @@ def author_blocks(db: sqlite3.Connection, author: AuthorId, *, with_profile: boo
         " OR rowid IN (SELECT record FROM device_retraction WHERE author = ?1 LIMIT ?2))",
         (author, _MAX_RECORDS_PER_KIND),
     ).fetchall()
-    profile = current(db, author, "profile") if with_profile else None
+    profile = current_record(db, author, "profile") if with_profile else None
     return [block for (block,) in rows] + ([profile.record.block] if profile and not profile.scope else [])
 
 
@@ -196,9 +202,9 @@ def store_stranger_records(
     cap_check = CapCheck(db, caps_for)
     ordered = sorted(records, key=lambda record: (record.kind != "device", record.is_item))
     admitted = [
-        Arrival(record)
+        IncomingRecord(record)
         for record in ordered
-        if record.author not in view.blocked and cap_check.admits(record)
+        if record.author not in view.blocked and cap_check.try_admit(record)
     ]
     with without_floors(db, view.leads.keys() & {record.author for record in ordered}):
         ingest_many(db, admitted, now=now, near=view.near)
@@ -209,7 +215,11 @@ def is_worth_storing(
 ) -> bool:
     """Tell whether a supplier's records are worth a write."""
     copy, state = copy_of(db, item), _select_item_state(records, item)
-    if any(travelling(db, record.id) is None for record in records if not (copy and copy.lists(record.id))):
+    if any(
+        get_wire_record(db, record.id) is None
+        for record in records
+        if not (copy and copy.lists_record(record.id))
+    ):
         return True
     if not state:
         return _reports_retraction(records, item) and bool(_records_to_erase(db, item, source, view))
@@ -251,7 +261,7 @@ def _store_copy(
     db: sqlite3.Connection, state: Sequence[Record], source: CopySource, view: PeopleView, now: int
 ) -> None:
     main_version, item, supplied_ids = state[0], state[0].item_id, {record.id for record in state}
-    old_versions, copy = versions(db, item), copy_of(db, item)
+    old_versions, copy = stored_versions(db, item), copy_of(db, item)
     trusted_copy = copy if copy and copy.supplier in view.neighbours else None
     if others_versions := [
         version.record for version in old_versions if version.record.author != main_version.author
@@ -268,19 +278,19 @@ def _store_copy(
     may_revoke = copy and source.has_full_state and copy.device == source.device
     if any(
         _is_older(main_version, version.record)
-        and not (copy and may_revoke and copy.lists(version.record.id))
+        and not (copy and may_revoke and copy.lists_record(version.record.id))
         for version in absent
         if (copy.covers(version.record) if copy else version.record.author == main_version.author)
     ):
         return
     store_stranger_records(db, [record for record in state if record.is_item], view, now)
-    new_versions = versions(db, item)
+    new_versions = stored_versions(db, item)
     far_authors = (record.author for record in state if record.author not in view.neighbours)
     author = next(far_authors, copy.author if copy else None)
     needs_no_copy = not copy and any(
         version.scope or is_synced(db, version.record, view) for version in new_versions
     )
-    if author is None or needs_no_copy or travelling(db, main_version.id) is None:
+    if author is None or needs_no_copy or get_wire_record(db, main_version.id) is None:
         return
     store_stranger_records(db, [record for record in state if not record.is_item], view, now)
     obsolete = [
@@ -292,7 +302,7 @@ def _store_copy(
         obsolete += [
             stored for stored in _far_supplied_records(db, item, view) if stored.record.id not in supplied_ids
         ]
-    obsolete = [stored for stored in obsolete if not is_of_lead(db, stored.record, view.leads)]
+    obsolete = [stored for stored in obsolete if not is_synced_from_lead(db, stored.record, view.leads)]
     # Erasure reads the whole database and renews the backups, which is too much for each edit.
     replaced_rowids = {
         version.rowid for version in absent if version.head and len(new_versions) > len(old_versions)
@@ -304,7 +314,7 @@ def _store_copy(
     confirmed_at = max(source.confirmed_at, min(now, copy.confirmed) if copy else 0)
     was_listed = any(not is_hidden_lead(db, version.record.author) for version in old_versions)
     opened = source.is_opened or (copy.opened if copy else was_listed)
-    lapsed = confirmed_at <= now - CONFIRMED_MS and not is_shared(db, item)
+    lapsed = confirmed_at <= now - COPY_LIFETIME_MS and not is_shared(db, item)
     origin = trusted_copy if trusted_copy and not source.is_trusted else source
     put_copy(db, Copy(item, author, origin.supplier, origin.device, confirmed_at, opened, lapsed, far_ids))
     if len(new_versions) > 1:
@@ -340,17 +350,21 @@ def _records_to_erase(
 ) -> list[StoredRecord]:
     """List the records that go on a supplier's word. Without the first version, no owner is proven."""
     spared_authors = (view.known - {source.supplier}) | {view.me}
-    pages = [version for version in versions(db, item) if version.record.kind == "page" and not version.scope]
+    pages = [
+        version
+        for version in stored_versions(db, item)
+        if version.record.kind == "page" and not version.scope
+    ]
     ended = _far_supplied_records(db, item, view) + [
         page for page in pages if page.record.author not in spared_authors
     ]
-    ended = [stored for stored in ended if not is_of_lead(db, stored.record, view.leads)]
+    ended = [stored for stored in ended if not is_synced_from_lead(db, stored.record, view.leads)]
     return ended if source.is_trusted else []
 
 
 def _erase_records(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> None:
     if remove_records(db, [stored.rowid for stored in records]).records:
-        erasure_needed(db, may_wait=True)
+        schedule_erasure(db, may_wait=True)
 
 
 def _is_older(record: Record, other: Record) -> bool:

@@ -52,7 +52,7 @@ from pknd.social.trust.references import short_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import travelling, versions
+from pknd.storage.store.records.lookup import get_wire_record, stored_versions
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened, put_copy
 
@@ -242,7 +242,9 @@ class Copies:
                 return False
             # Sync brings a lead's next version without its text.
             known = (
-                versions(db, item) if old_version.record.author in self._people.view.leads else [old_version]
+                stored_versions(db, item)
+                if old_version.record.author in self._people.view.leads
+                else [old_version]
             )
             return any(is_complete(db, version.rowid) for version in known)
 
@@ -362,7 +364,9 @@ class Copies:
         store, view, now = self._env.store, self._people.view, self._env.now()
         if await store.read(lambda db: is_worth_storing(db, item, records, source, view)):
             author_info_ids = [record.id for record in records if not record.is_item and not record.item]
-            knows_authors = await store.read(lambda db: all(travelling(db, cid) for cid in author_info_ids))
+            knows_authors = await store.read(
+                lambda db: all(get_wire_record(db, cid) for cid in author_info_ids)
+            )
             await store.write(lambda db: store_copies(db, item, records, source, view, now))
             if not knows_authors:
                 await self._people.refresh()

@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Record, Share
 from pknd.finding.copies.records import is_synced
 from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decoded, get
+from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decode_stored, get_record
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import all_copies, copy_of
 from pknd.storage.store.records.version_list import writers_of
@@ -57,7 +57,7 @@ def plan_shared_items(db: sqlite3.Connection, condition: str = "1", *values: obj
     return [
         FetchPlan(share.item_id, share.body.about, (share.author,))
         for (block,) in rows
-        if isinstance((share := decoded(block)).body, Share)
+        if isinstance((share := decode_stored(block)).body, Share)
     ]
 
 
@@ -84,7 +84,7 @@ def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Fet
         f" UNION ALL SELECT block {_FROM_COMMENT_LINKS} AND named = ?1 LIMIT ?2",
         (item, _MAX_TEXTS),
     )
-    return FetchPlan(item, item, _find_suppliers(db, [decoded(block) for (block,) in rows], view))
+    return FetchPlan(item, item, _find_suppliers(db, [decode_stored(block) for (block,) in rows], view))
 
 
 def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[FetchPlan]:
@@ -96,7 +96,7 @@ def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> l
         FetchPlan(cid, cid, _find_suppliers(db, [linking_text.record], view))
         for cid, text_id in links.items()
         if not (db.execute(_IS_STORED_OR_DELETED, (cid,)).fetchone() or current_version(db, cid))
-        and (linking_text := get(db, text_id))
+        and (linking_text := get_record(db, text_id))
     ]
 
 

@@ -13,8 +13,8 @@ from pkn_protocol.records.referrals import original_of
 from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
 from pknd.storage.store.records.conversations import read_side
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, get_row, held_of_row
-from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, get_record, stored_from_row
+from pknd.storage.store.records.remarks import find_remark_versions, first_version_id
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.version_list import distinct_versions
 
@@ -50,15 +50,15 @@ def other_remark_versions(db: sqlite3.Connection, remark: StoredRecord) -> list[
     """List the other versions of an edited remark."""
     if not remark.record.replaces:
         return []
-    rows = remarks_named(db, name_of(remark.record), remark.record.author)
-    return [version for rowid, _, _ in rows if rowid != remark.rowid and (version := get_row(db, rowid))]
+    rows = find_remark_versions(db, first_version_id(remark.record), remark.record.author)
+    return [version for rowid, _, _ in rows if rowid != remark.rowid and (version := get_by_rowid(db, rowid))]
 
 
 def is_answer_to_user(db: sqlite3.Connection, stored: StoredRecord, me: AuthorId) -> bool:
     """Tell whether a comment answers the user's question or comment, or asks them to change their text."""
     if not isinstance(body := stored.record.body, Comment):
         return False
-    parent = get(db, body.about)
+    parent = get_record(db, body.about)
     if parent is not None and parent.record.kind in ("comment", "question"):
         return parent.record.author == me
     if body.patch is None and body.mark != OUT_OF_DATE:
@@ -98,7 +98,7 @@ def accepted_versions(db: sqlite3.Connection, reply: StoredRecord, me: AuthorId)
     body = reply.record.body
     if not isinstance(body, Comment) or body.mark != ACCEPTED or not is_answer_to_user(db, reply, me):
         return []
-    versions = (get(db, cid) for cid in body.base)
+    versions = (get_record(db, cid) for cid in body.base)
     author_and_item = (reply.record.author, reply.record.item_id)
     return [
         version.rowid
@@ -121,4 +121,4 @@ def _comments_where(db: sqlite3.Connection, item: Cid, condition: str, index: st
         " AND +author NOT IN (SELECT author FROM person WHERE trust = 'blocked')",
         (item,),
     )
-    return [held_of_row(row) for row in rows]
+    return [stored_from_row(row) for row in rows]

@@ -46,15 +46,15 @@ from pknd.library.reading.summaries import SourceDevices, summary_fields, summar
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.news.arrivals import Came, arrivals_after, forget_arrivals
-from pknd.storage.store.news.awaited_texts import Awaited, note_matches
+from pknd.storage.store.news.arrivals import QueuedArrival, arrivals_after, delete_arrivals
+from pknd.storage.store.news.awaited_texts import AwaitedText, record_matches
 from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
-from pknd.storage.store.records.distinct import distinct_records
+from pknd.storage.store.records.distinct_versions import distinct_records_sql
 from pknd.storage.store.records.fields import STATUS_MARK
-from pknd.storage.store.records.lookup import StoredRecord, get, get_row
-from pknd.storage.store.records.relayed import passed_on_by
-from pknd.storage.store.records.remarks import REMARKS as IS_REMARK
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
+from pknd.storage.store.records.relayed import relayers_of
+from pknd.storage.store.records.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
 
 MAX_WATCHERS = 64
@@ -102,7 +102,7 @@ class _Matches:
 
     saved_by_arrival: dict[int, list[int]] = field(default_factory=dict)
     for_watchers: list[tuple[Watcher, WatchMatch]] = field(default_factory=list)
-    awaited_texts: list[tuple[int, Awaited, bool]] = field(default_factory=list)
+    awaited_texts: list[tuple[int, AwaitedText, bool]] = field(default_factory=list)
 
 
 @value_class
@@ -200,14 +200,14 @@ class NewsCollector:
         def save(db: sqlite3.Connection) -> None:
             batch.watched_changes.save(db)
             for seq, state, is_final in batch.matches.awaited_texts:
-                note_matches(db, seq, state, is_final=is_final)
-            put_news(db, batch.news, upto=batch.last_seq)
+                record_matches(db, seq, state, is_final=is_final)
+            put_news(db, batch.news, last_seq=batch.last_seq)
 
         if batch.news or batch.matches.awaited_texts or batch.watched_changes.has_moved_watches:
             await self._env.store.write(save)
             self._dequeued_seq = batch.last_seq
         elif batch.last_seq - self._dequeued_seq >= _DEQUEUE_BATCH_SIZE:
-            await self._env.store.write(lambda db: forget_arrivals(db, batch.last_seq))
+            await self._env.store.write(lambda db: delete_arrivals(db, batch.last_seq))
             self._dequeued_seq = batch.last_seq
         self._checked_seq = batch.last_seq
         for watcher, match in batch.matches.for_watchers:
@@ -229,11 +229,11 @@ class NewsCollector:
                 news += [FoundNews(arrival.seq, arrival.rowid, None, watch_numbers)] if watch_numbers else []
                 continue
             is_drop_or_place = arrival.kind in (DROP, PLACE)
-            if not arrival.shown and (late := detect_late_version(db, arrival, view.me)) is not None:
+            if not arrival.is_shown and (late := detect_late_version(db, arrival, view.me)) is not None:
                 news.append(
                     FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=late.name, actor=late.actor)
                 )
-            if not (arrival.shown or is_drop_or_place) or arrival.author in blocked:
+            if not (arrival.is_shown or is_drop_or_place) or arrival.author in blocked:
                 continue
             try:
                 event, effect = detect_event(db, arrival, view.me), watched.find_effect(db, arrival)
@@ -245,7 +245,7 @@ class NewsCollector:
                     continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
                 reason = self._find_news_reason(db, arrival, view, is_watched=effect.is_watched)
-                answer = get_row(db, arrival.rowid) if reason is Reason.ANSWER else None
+                answer = get_by_rowid(db, arrival.rowid) if reason is Reason.ANSWER else None
                 covered_rowids = () if answer is None else tuple(accepted_versions(db, answer, view.me))
             except (sqlite3.Error, OSError):
                 raise
@@ -262,7 +262,7 @@ class NewsCollector:
         return _CheckedBatch(last_seq, len(arrivals), tuple(news), matches, watched)
 
     def _find_matches(
-        self, db: sqlite3.Connection, arrivals: Sequence[Came], watchers: Sequence[Watcher]
+        self, db: sqlite3.Connection, arrivals: Sequence[QueuedArrival], watchers: Sequence[Watcher]
     ) -> _Matches:
         matches, view, now, holders = _Matches(), self._people.view, self._env.now(), self._holders()
         questions = [
@@ -277,7 +277,7 @@ class NewsCollector:
                 for arrival, confirmed in items.find_matches(watch, now):
                     if watcher is None:
                         matches.saved_by_arrival.setdefault(arrival.seq, []).append(watch.number)
-                    elif stored := get_row(db, arrival.rowid):
+                    elif stored := get_by_rowid(db, arrival.rowid):
                         matches.for_watchers.append(
                             (watcher, _build_match(db, stored, view, holders, confirmed=confirmed))
                         )
@@ -300,7 +300,7 @@ class NewsCollector:
     def _find_news_reason(
         self,
         db: sqlite3.Connection,
-        arrival: Came,
+        arrival: QueuedArrival,
         view: PeopleView,
         *,
         is_watched: bool,
@@ -312,8 +312,8 @@ class NewsCollector:
         remark_kind = arrival.kind if arrival.kind in REMARKS else ""
         if remark_kind and not is_near:
             # Readers of a sealed item may be strangers to each other, but not to its author.
-            is_near = not passed_on_by(db, arrival.rowid).isdisjoint(view.distances)
-        stored = get_row(db, arrival.rowid) if remark_kind or arrival.mentions else None
+            is_near = not relayers_of(db, arrival.rowid).isdisjoint(view.distances)
+        stored = get_by_rowid(db, arrival.rowid) if remark_kind or arrival.has_mentions else None
         is_praise = remark_kind in ("rating", "share")
         is_known = is_near or arrival.author in view.companions
         facts = Arrival(
@@ -327,16 +327,17 @@ class NewsCollector:
             and _was_already_reported(db, stored, view.me),
             mention=is_known and stored is not None and is_new_mention(db, stored, view.me),
             answer=is_near and stored is not None and is_answer_to_user(db, stored, view.me),
-            cutting=is_near and arrival.derived and _derives_from_own_work(db, arrival, view.me),
+            cutting=is_near and arrival.is_cutting and _derives_from_own_work(db, arrival, view.me),
             question=arrival.kind == "question",
-            later=arrival.later,
-            feed=arrival.author == view.me and is_feed_news(db, arrival.item, later=arrival.later),
+            later=arrival.is_later_version,
+            feed=arrival.author == view.me
+            and is_feed_news(db, arrival.item, is_later_version=arrival.is_later_version),
             took_part=(is_watched and not is_praise)
-            or (arrival.later and _took_part(db, arrival.item, view.me, only_versions=is_praise)),
+            or (arrival.is_later_version and _took_part(db, arrival.item, view.me, only_versions=is_praise)),
         )
 
         def may_know() -> bool:
-            question = get_row(db, arrival.rowid)
+            question = get_by_rowid(db, arrival.rowid)
             return question is not None and self._may_know(db, question)
 
         if (
@@ -350,13 +351,13 @@ class NewsCollector:
         if is_watched and not (remark_kind or facts.own) and reason in (None, Reason.PUBLISHED):
             return Reason.VERSION
         # The reply that accepts a change tells of its version too. The two arrive in any order.
-        if reason is Reason.VERSION and is_near and (version := get_row(db, arrival.rowid)) is not None:
+        if reason is Reason.VERSION and is_near and (version := get_by_rowid(db, arrival.rowid)) is not None:
             return None if is_accepted_change(db, version, view.me) else reason
         return reason
 
 
 def _news_for_event(
-    db: sqlite3.Connection, arrival: Came, event: NewsEvent, effect: WatchEffect, me: AuthorId
+    db: sqlite3.Connection, arrival: QueuedArrival, event: NewsEvent, effect: WatchEffect, me: AuthorId
 ) -> FoundNews:
     is_watched = effect.is_watched or effect.move_event is not None
     is_personal = is_watched or event.name not in (TRASHED, RESTORED) or _took_part(db, arrival.item, me)
@@ -366,8 +367,8 @@ def _news_for_event(
     )
 
 
-def _is_enclosed(db: sqlite3.Connection, arrival: Came) -> bool:
-    stored = get_row(db, arrival.rowid) if arrival.audience and only_member(arrival.audience) else None
+def _is_enclosed(db: sqlite3.Connection, arrival: QueuedArrival) -> bool:
+    stored = get_by_rowid(db, arrival.rowid) if arrival.audience and only_member(arrival.audience) else None
     return stored is not None and is_enclosed(stored.record)
 
 
@@ -384,8 +385,8 @@ def _was_already_reported(db: sqlite3.Connection, remark: StoredRecord, me: Auth
     )
 
 
-def _derives_from_own_work(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> bool:
-    stored = get_row(db, arrival.rowid)
+def _derives_from_own_work(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> bool:
+    stored = get_by_rowid(db, arrival.rowid)
     item = None if stored is None else stored.record.body
     if (
         stored is None
@@ -395,7 +396,7 @@ def _derives_from_own_work(db: sqlite3.Connection, arrival: Came, me: AuthorId) 
     ):
         return False
     # The item is named by its first version, or by the one that was read.
-    origin = get(db, item.derived_from)
+    origin = get_record(db, item.derived_from)
     return _took_part(db, item.derived_from if origin is None else origin.record.item_id, me)
 
 
@@ -404,7 +405,7 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, only_versions
 
     With `only_versions`, only writing a version counts.
     """
-    query = f"SELECT 1 FROM {distinct_records('?1')} AND author = ?2"  # noqa: S608
+    query = f"SELECT 1 FROM {distinct_records_sql('?1')} AND author = ?2"  # noqa: S608
     if not only_versions:
         query += (
             f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND author = ?2 AND {IS_REMARK}"  # noqa: S608

@@ -30,14 +30,14 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import ENDED_MOVED, ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pknd.library.versions.item_text import load_full_history, load_versions
-from pknd.storage.store.news.arrivals import Came
-from pknd.storage.store.records.audience_changes import shown_item_of
+from pknd.storage.store.news.arrivals import QueuedArrival
+from pknd.storage.store.records.audience_changes import replacement_or_trashed
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.kept_copies import copy_of
+from pknd.storage.store.records.kept_copies import kept_copy_of
 from pknd.storage.store.records.late_versions import is_concealed, is_late
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import number_of
+from pknd.storage.store.records.version_list import version_number
 
 
 class NewsEvent(NamedTuple):
@@ -45,7 +45,7 @@ class NewsEvent(NamedTuple):
     actor: AuthorId
 
 
-def detect_event(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> NewsEvent | None:
+def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> NewsEvent | None:
     """Return what a newly stored record did to its item, such as "trashed" or "erased". None if no event.
 
     An erasure reaches this function only if it erased other people's work.
@@ -54,10 +54,10 @@ def detect_event(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> NewsEve
         return NewsEvent(ERASED, arrival.author)
     if arrival.kind != PLACE and arrival.kind not in ITEM_KINDS:
         return None
-    if not arrival.later:
-        copy = copy_of(db, arrival.item) if arrival.author == me else None
+    if not arrival.is_later_version:
+        copy = kept_copy_of(db, arrival.item) if arrival.author == me else None
         return None if copy is None else NewsEvent(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
-    if arrival.is_join or (stored := get_row(db, arrival.rowid)) is None:
+    if arrival.is_join or (stored := get_by_rowid(db, arrival.rowid)) is None:
         return None
     record, state = stored.record, state_of(db, arrival.item)
     if record.is_item and _edits_erased_text(db, record, me):
@@ -71,9 +71,9 @@ def detect_event(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> NewsEve
     return NewsEvent(TRASHED if state.trash.heads else RESTORED, record.author)
 
 
-def detect_late_version(db: sqlite3.Connection, arrival: Came, me: AuthorId) -> NewsEvent | None:
+def detect_late_version(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> NewsEvent | None:
     """Tell its writers and the admins of a late version, unless its author has written a later one."""
-    stored = get_row(db, arrival.rowid) if arrival.kind in ITEM_KINDS else None
+    stored = get_by_rowid(db, arrival.rowid) if arrival.kind in ITEM_KINDS else None
     if stored is None or not is_late(db, stored) or is_concealed(db, stored):
         return None
     version, state = stored.record, state_of(db, arrival.item)
@@ -103,7 +103,7 @@ def correct_event(db: sqlite3.Connection, event: str, state: ItemState) -> tuple
 
     For example, "erased" becomes "moved" once the item's copy for another audience has arrived.
     """
-    if event in (ERASED, TRASHED) and (new_item := shown_item_of(db, state.item)) is not None:
+    if event in (ERASED, TRASHED) and (new_item := replacement_or_trashed(db, state.item)) is not None:
         return MOVED, new_item
     if event == ERASED and state.ended == ENDED_MOVED:
         return MOVED_AWAY, state.item
@@ -165,8 +165,8 @@ def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequen
     This recognises most edits of a page that came back from the trash, without loading its history.
     """
     heads = load_versions(db, trashed)
-    last_number = max((number_of(db, head.record) for head in heads), default=0)
+    last_number = max((version_number(db, head.record) for head in heads), default=0)
     parents = load_versions(db, version.replaces[:1])
     return len(heads) == len(trashed) and any(
-        number_of(db, parent.record) > last_number for parent in parents
+        version_number(db, parent.record) > last_number for parent in parents
     )

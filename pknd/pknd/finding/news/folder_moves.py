@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP, names_in, path_problem
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
-from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.records.version_list import distinct_versions
 
 
@@ -61,7 +61,7 @@ def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> lis
                 None,
             )
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY time, id"
-    for candidate in (decoded(block) for (block,) in db.execute(query, (state.item, PLACE))):
+    for candidate in (decode_stored(block) for (block,) in db.execute(query, (state.item, PLACE))):
         placement = read_placement(candidate)
         # A record that is newer than the item's position did not count.
         if placement.path and candidate.audience == state.audience and candidate.time <= state.position.time:
@@ -77,6 +77,6 @@ def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> lis
 def _may_move(db: sqlite3.Connection, record: Record) -> bool:
     if not isinstance(body := record.body, Item):
         return record.kind == PLACE
-    parent = get(db, record.replaces[0]) if record.replaces else None
+    parent = get_record(db, record.replaces[0]) if record.replaces else None
     parent_body = parent and parent.record.body
     return body.path is not None and not (isinstance(parent_body, Item) and parent_body.path == body.path)

@@ -11,7 +11,7 @@ from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.links.mention_names import MentionIndex
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import StoredRecord
 
 MAX_LINE_CHARS = 200
@@ -37,7 +37,7 @@ def _mention_line_in_version(
     slot: Slot[str] = _LINE_CACHE.slot((view.me, version.record.id), stamp=own_name)
     if slot.value is not None:
         return slot.value
-    text = read_text(db, files, version, most=SHOWN_TEXT_BYTES)
+    text = read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
     return "" if text is None else slot.keep(find_mention_line(view, version, text))
 
 

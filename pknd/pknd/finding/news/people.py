@@ -16,10 +16,10 @@ from pknd.social.circles.disputes import name_in_team
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circle_members import Change, changes_after, noted_circles
-from pknd.storage.store.social.disputes import Refusal, refusals
-from pknd.storage.store.social.invitations import joined_after
-from pknd.storage.store.social.teams import arrival_of
+from pknd.storage.store.social.circle_members import MembershipChange, member_changes_after, recorded_circles
+from pknd.storage.store.social.disputes import RemovalRefusal, removal_refusals
+from pknd.storage.store.social.invitations import invitations_used_after
+from pknd.storage.store.social.teams import change_arrival_time
 
 MAX_NEW_TRUSTERS = 10
 """Limit on the reported people who newly trust the user. Any peer can claim that, with any number of keys."""
@@ -45,12 +45,12 @@ def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tupl
         Joined(
             did_key(invitation.person),
             view.petname(invitation.person) or invitation.name or view.names.get(invitation.person, ""),
-            invitation.joined,
+            invitation.joined_at,
             inviter=not invitation.own,
         )
-        for invitation in joined_after(db, after)
+        for invitation in invitations_used_after(db, after)
         if invitation.person is not None
-        and invitation.joined is not None
+        and invitation.joined_at is not None
         and invitation.person in view.trusted
         and invitation.circle is None
     )
@@ -59,20 +59,20 @@ def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tupl
 def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[MemberChange, ...]:
     """List who joined or left the user's circles, as learned since the time `after` (ms)."""
     own_joins = [
-        Change(invitation.circle, view.me, True, invitation.joined)
-        for invitation in joined_after(db, after)
-        if invitation.circle and invitation.joined
+        MembershipChange(invitation.circle, view.me, True, invitation.joined_at)
+        for invitation in invitations_used_after(db, after)
+        if invitation.circle and invitation.joined_at
     ]
     return tuple(
         _describe_member_change(view, change)
-        for change in (*own_joins, *changes_after(db, after))
+        for change in (*own_joins, *member_changes_after(db, after))
         if change.circle not in view.offered and change.person not in view.blocked
     )
 
 
 def describe_own_departure(view: PeopleView, circle: str) -> MemberChange:
     """Tell how the user came to be out of a circle."""
-    return _describe_member_change(view, Change(circle, view.me, False, 0))
+    return _describe_member_change(view, MembershipChange(circle, view.me, False, 0))
 
 
 def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
@@ -81,9 +81,11 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
     Only refusals since the time `after` (ms) are listed.
     """
     recent = [
-        refusal for refusal in refusals(db) if refusal.time > after and refusal.remover not in view.blocked
+        refusal
+        for refusal in removal_refusals(db)
+        if refusal.time > after and refusal.remover not in view.blocked
     ]
-    known_circles = noted_circles(db, view.me) if recent else {}
+    known_circles = recorded_circles(db, view.me) if recent else {}
     return tuple(
         RefusedRemoval(
             audience_label(view, refusal.circle),
@@ -103,7 +105,9 @@ def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
     """List the circles in which an admin's change of the user's role arrived later than `after` (ms)."""
     changes = []
     for team in (team for team in view.teams.values() if team.id in view.circles):
-        if (seat := _last_role_change(team.log, view.me)) and (time := arrival_of(db, seat.id)) > after:
+        if (seat := _last_role_change(team.log, view.me)) and (
+            time := change_arrival_time(db, seat.id)
+        ) > after:
             admin = name_in_team(view, team, seat.author)
             changes.append(RoleChange(audience_label(view, team.id), team.role_of(view.me), admin, time))
     return tuple(changes)
@@ -129,7 +133,7 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
     )
 
 
-def _has_taken_effect(team: Team, refusal: Refusal) -> bool:
+def _has_taken_effect(team: Team, refusal: RemovalRefusal) -> bool:
     """Tell whether a removal of members, which this machine once refused, has since taken effect.
 
     That happens when a witness, who is a recent member other than the remover, delivers the same removal.
@@ -144,20 +148,20 @@ def _has_suspended_links(team: Team, time: int) -> bool:
     return not team.open_links(time) and any(until > time for until, _ in team.links.values())
 
 
-def _describe_member_change(view: PeopleView, change: Change) -> MemberChange:
+def _describe_member_change(view: PeopleView, change: MembershipChange) -> MemberChange:
     person, team = change.person, view.teams.get(change.circle)
     described = MemberChange(
         audience_label(view, change.circle),
         did_key(person),
         *view.name(person),
-        change.present,
+        change.is_member,
         change.time,
         own=person == view.me,
         trusted=person in view.trusted,
     )
     if described.claimed and team is not None and team.id not in view.circles and person in team.names:
         described = replace(described, name=team.names[person], claimed=False)
-    if team is None or change.present:
+    if team is None or change.is_member:
         return described
     if (
         team.followed_team_id

@@ -12,7 +12,7 @@ from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.index.embeddings import last_written
+from pknd.storage.store.index.embeddings import last_embedding_seq
 from pknd.storage.store.news.embedded_questions import embedded_questions, make_question_news
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -59,7 +59,9 @@ class QuestionRechecker:
 
     def _find_unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
         since = self._env.now() - _MAX_QUESTION_AGE_MS
-        return last_written(db), embedded_questions(db, self._last_checked, since=since, limit=_MAX_QUESTIONS)
+        return last_embedding_seq(db), embedded_questions(
+            db, self._last_checked, since=since, limit=_MAX_QUESTIONS
+        )
 
     def _is_news(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         view = self._people.view

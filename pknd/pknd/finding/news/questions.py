@@ -25,10 +25,10 @@ from pknd.finding.search.matching.query_filters import build_filter
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.restricted import subset_of
-from pknd.storage.store.news.arrivals import Came, last_arrival
-from pknd.storage.store.news.awaited_texts import Awaited, awaited_text
+from pknd.storage.store.news.arrivals import QueuedArrival, last_arrival_seq
+from pknd.storage.store.news.awaited_texts import AwaitedText, awaited_text
 from pknd.storage.store.news.watches import SavedWatch
-from pknd.storage.store.records.lookup import Filter, StoredRecord, get_row
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_by_rowid
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.rows import select_in
 
@@ -55,7 +55,7 @@ def build_saved_watch(
     try:
         words, typed_filters = split_filters(request.query)
         item_filter = build_filter(db, view, query_request, typed_filters, now, names)
-        if words or item_filter == Filter(now=now):
+        if words or item_filter == ItemFilter(now=now):
             parse_query(words, ())
     except EmptyQuery as error:
         message = "there are only words to leave out: type at least one to look for" if words else str(error)
@@ -70,7 +70,7 @@ def build_saved_watch(
         item_filter.kind,
         item_filter.since,
         now,
-        last_arrival(db),
+        last_arrival_seq(db),
         audience=item_filter.audience,
         folder=item_filter.folder or None,
         dated_from=item_filter.dated_from,
@@ -86,7 +86,7 @@ class NewItems:
     def __init__(
         self,
         db: sqlite3.Connection,
-        arrivals: Iterable[Came],
+        arrivals: Iterable[QueuedArrival],
         view: PeopleView,
         matchers: MatcherFactory,
         text_of: TextLoader,
@@ -94,9 +94,13 @@ class NewItems:
         self._db, self._view = db, view
         self._items: dict[int, _NewItem] = {}
         for arrival in arrivals:
-            if arrival.kind not in ITEM_KINDS or not (arrival.head and arrival.shown) or arrival.is_join:
+            if (
+                arrival.kind not in ITEM_KINDS
+                or not (arrival.is_head and arrival.is_shown)
+                or arrival.is_join
+            ):
                 continue
-            awaited, stored = awaited_text(db, arrival.rowid), get_row(db, arrival.rowid)
+            awaited, stored = awaited_text(db, arrival.rowid), get_by_rowid(db, arrival.rowid)
             if stored and (awaited or not arrival.is_text):
                 # A join stands in the index for the versions that it has merged.
                 indexed = stored if stored.head else current_version(db, arrival.item) or stored
@@ -105,7 +109,7 @@ class NewItems:
         self._matcher = matchers.for_subset(db, subset_of(db, self._doc_rowids), text_of)
         self._matched_watches: dict[int, list[int]] = defaultdict(list)
 
-    def find_matches(self, watch: SavedWatch, now: int) -> Iterator[tuple[Came, bool]]:
+    def find_matches(self, watch: SavedWatch, now: int) -> Iterator[tuple[QueuedArrival, bool]]:
         """Yield the arrivals that newly match a question, and whether its phrases are confirmed."""
         hits = self._search(watch, now) if self._doc_rowids else {}
         # The match of a saved question is shown when its time has come.
@@ -123,7 +127,7 @@ class NewItems:
                 if not (watch.number and awaited and watch.number in awaited.watches):
                     yield arrival, hits[indexed.rowid]
 
-    def awaited_texts(self) -> Iterator[tuple[int, Awaited, bool]]:
+    def awaited_texts(self) -> Iterator[tuple[int, AwaitedText, bool]]:
         """Yield the arguments of `note_matches` for the items whose words were or are incomplete."""
         complete_docs = {
             doc
@@ -138,11 +142,15 @@ class NewItems:
             ) and not recognition_kind_of(indexed.record)
             if awaited or not is_final:
                 first_arrival = awaited if awaited and arrival.is_text else arrival
-                yield arrival.seq, Awaited(first_arrival.seq, self._matched_watches[arrival.rowid]), is_final
+                yield (
+                    arrival.seq,
+                    AwaitedText(first_arrival.seq, self._matched_watches[arrival.rowid]),
+                    is_final,
+                )
 
     def _search(self, watch: SavedWatch, now: int) -> dict[int, bool]:
         sections = self._view.sections_of(watch.audience) if watch.audience and watch.sections else ()
-        item_filter = Filter(
+        item_filter = ItemFilter(
             watch.tags,
             None,
             watch.kind,
@@ -163,6 +171,6 @@ class NewItems:
 
 
 class _NewItem(NamedTuple):
-    arrival: Came
+    arrival: QueuedArrival
     indexed_version: StoredRecord
-    awaited: Awaited | None
+    awaited: AwaitedText | None

@@ -17,7 +17,7 @@ from pknd.finding.news.addressed import ends_solved_mark
 from pknd.library.remarks.views import describe_comments, describe_shares
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.version_list import VersionIds
 
 
@@ -46,7 +46,7 @@ def describe_remark(
             [comment] = describe_comments(db, [remark], view, versions=VersionIds(db, remark.record.item_id))
             kind = "answer" if versions[0].record.kind == "question" else "comment"
             if comment.reply_to is not None:
-                parent = get(db, parent_id)
+                parent = get_record(db, parent_id)
                 kind = "reply" if parent is not None and parent.record.author == view.me else "comment"
             if comment.suggestion is not None:
                 kind = "edit" if comment.suggestion.is_edit else "suggestion"

@@ -52,27 +52,27 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.news.unread import (
-    Unseen,
+    NewsEntry,
     count_unseen,
     has_news,
-    last_look,
+    last_seen_time,
     mark_items_seen,
     mark_seen,
     seen_news,
-    unseen,
+    unseen_news,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.records.lookup import StoredRecord, get_row
-from pknd.storage.store.records.places import is_blank_front
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
+from pknd.storage.store.records.places import is_blank_front_page
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import count_versions, distinct_versions
 from pknd.storage.store.settings import ENTRIES_COUNTED
 
-LineReader = Callable[[sqlite3.Connection, Unseen], NewsLine]
+LineReader = Callable[[sqlite3.Connection, NewsEntry], NewsLine]
 
 _CATCH_UP_TIMEOUT_SECONDS = 2.0
 """Longest time that a request for news waits for newly stored records to be checked."""
@@ -142,7 +142,7 @@ class NewsFeed:
 
         return await self._env.store.read(work)
 
-    def inbox_entries(self, db: sqlite3.Connection) -> list[Unseen]:
+    def inbox_entries(self, db: sqlite3.Connection) -> list[NewsEntry]:
         """List the same entries singly, without the cost of describing them."""
         unread = self._unread_cache.read(db, self._env.now())
         page, _ = unread.arrange_lines(limit=None, bundled=False, personal=True)
@@ -213,7 +213,7 @@ class NewsFeed:
             raise DomainError(ErrorCode.BAD_REQUEST, "an entry is not named by its id") from error
 
         def work(db: sqlite3.Connection) -> Seen:
-            mark_seen(db, upto=upto, now=now, audience=audience, entries=entry_ids)
+            mark_seen(db, last_seq=upto, now=now, audience=audience, entries=entry_ids)
             return Seen(count_unseen(db, now=now), now)
 
         return await self._env.store.write(work)
@@ -277,7 +277,7 @@ class NewsFeed:
                     f"there is no saved question {name!r}",
                     NextStep(Step.LIST_WATCHES),
                 )
-            unread_count = sum(watch.name in entry.piece.watches for entry in unseen(db, now=now))
+            unread_count = sum(watch.name in entry.piece.watches for entry in unseen_news(db, now=now))
             remove_watch(db, watch.name)
             return _describe_watch(watch, view, unread_count)
 
@@ -309,11 +309,11 @@ class NewsFeed:
             self._collector.remove_watcher(watcher)
 
     def _describe_entry(
-        self, db: sqlite3.Connection, entry: Unseen, count: int, view: PeopleView, holders: SourceDevices
+        self, db: sqlite3.Connection, entry: NewsEntry, count: int, view: PeopleView, holders: SourceDevices
     ) -> NewsLine:
         """Describe an unread entry, and for a question also who may answer it."""
         line = _build_line(db, self._env.store.files, entry, count, view, holders)
-        question = get_row(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
+        question = get_by_rowid(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
         return line if question is None else replace(line, passing=self._describe_passing(db, question))
 
     def _find_audience(self, circle: str | None) -> str | None:
@@ -324,7 +324,7 @@ class NewsFeed:
 
         def work(db: sqlite3.Connection) -> News:
             entries = seen_news(db, now=now, audience=self._find_audience(circle))
-            by_read_time = groupby(entries, key=lambda entry: entry.seen)
+            by_read_time = groupby(entries, key=lambda entry: entry.seen_at)
             all_lines = [
                 line
                 for _, read_together in by_read_time
@@ -334,7 +334,7 @@ class NewsFeed:
                 _build_line(db, self._env.store.files, entry, count, view, holders)
                 for entry, count in all_lines[:limit]
             )
-            return News(lines, len(entries), len(all_lines) - len(lines), 0, last_look(db))
+            return News(lines, len(entries), len(all_lines) - len(lines), 0, last_seen_time(db))
 
         return await self._env.store.read(work)
 
@@ -356,7 +356,7 @@ class NewsFeed:
                 self._describe_entry(db, unread.by_seq[line.newest.seq], line.count, view, holders)
                 for line in page.lines
             ]
-            last_read_at = last_look(db)
+            last_read_at = last_seen_time(db)
             if circle is not None:
                 return News(tuple(lines), total, page.left, page.upto, last_read_at)
             since = max(last_read_at or 0, people_after)
@@ -378,7 +378,7 @@ class NewsFeed:
         return await self._env.store.read(work)
 
 
-def _group_into_lines(entries: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
+def _group_into_lines(entries: list[NewsEntry], bundled: bool) -> list[tuple[NewsEntry, int]]:
     """Group news entries into display lines. Return each line's newest entry and its number of entries.
 
     With `bundled`, many similar entries share a line, such as a bulk import by one person.
@@ -406,12 +406,12 @@ def _latest_people_time(news: News, default: int) -> int:
 def _build_line(
     db: sqlite3.Connection,
     files: BlockFiles,
-    entry: Unseen,
+    entry: NewsEntry,
     count: int,
     view: PeopleView,
     holders: SourceDevices,
 ) -> NewsLine:
-    stored = get_row(db, entry.rowid)
+    stored = get_by_rowid(db, entry.rowid)
     if stored is None:
         raise LookupError("news of a record that is not here")
     versions, state = distinct_versions(db, stored.record.item_id), state_of(db, stored.record.item_id)
@@ -460,13 +460,13 @@ def _build_line(
         summary.feed if entry.piece.reason is Reason.FEED else None,
         mention=is_mention,
         personal=entry.piece.reason in PERSONAL,
-        seen=entry.seen,
+        seen=entry.seen_at,
         watched=entry.is_watched,
         since=_diff_base_number(db, stored, entry.since),
         mention_line=mention_line,
         new_folder=reason is NewsReason.PUBLISHED
         and not (event or entry.piece.changed)
-        and is_blank_front(db, state.item),
+        and is_blank_front_page(db, state.item),
     )
     if event:
         actor = entry.piece.author
@@ -482,7 +482,7 @@ def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int
     """
     if not number or not isinstance(item := version.record.body, Item):
         return None
-    if item.payload is not None and (not is_text(item.payload) or item.payload.size > SHOWN_TEXT_BYTES):
+    if item.payload is not None and (not is_text(item.payload) or item.payload.size > MAX_SHOWN_TEXT_BYTES):
         return None
     # An erasure of versions lowers the numbers.
     return min(number, count_versions(db, version.record.item_id) - 1) or None

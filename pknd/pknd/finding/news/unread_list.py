@@ -17,8 +17,8 @@ from pkn_protocol.search.news import (
     group_pieces,
     lines_of,
 )
-from pknd.storage.store.news.changed_items import changed_since, last_change
-from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
+from pknd.storage.store.news.changed_items import changed_since, last_change_seq
+from pknd.storage.store.news.unread import NewsEntry, next_change_by_time, unseen_news
 
 _MAX_CHANGED_ITEMS = 200
 """With more changed items, one read of all news is faster."""
@@ -34,7 +34,7 @@ class UnreadNews:
 
     def __init__(
         self,
-        by_item: Mapping[Cid | None, Sequence[Unseen]],
+        by_item: Mapping[Cid | None, Sequence[NewsEntry]],
         group_sizes: Counter[BundleKey],
         change_counter: int,
         valid_from: int,
@@ -48,7 +48,7 @@ class UnreadNews:
         self.arrange_lines = lru_cache(_MAX_CACHED_ARRANGEMENTS)(self._arrange_lines)
 
     @cached_property
-    def by_seq(self) -> dict[int, Unseen]:
+    def by_seq(self) -> dict[int, NewsEntry]:
         return {entry.piece.seq: entry for entries in self.by_item.values() for entry in entries}
 
     @cached_property
@@ -90,14 +90,14 @@ class UnreadNewsCache:
         self._snapshot = UnreadNews({}, Counter(), -1, 0, 0)
 
     def read(self, db: sqlite3.Connection, now: int) -> UnreadNews:
-        cached, change_counter = self._snapshot, last_change(db)
+        cached, change_counter = self._snapshot, last_change_seq(db)
         is_valid = cached.valid_from <= now < cached.valid_until and cached.change_counter <= change_counter
         if is_valid and cached.change_counter == change_counter:
             return cached
         items = changed_since(db, cached.change_counter) if is_valid else None
         if items is None or len(items) > _MAX_CHANGED_ITEMS:
-            by_item: dict[Cid | None, list[Unseen]] = {}
-            for entry in unseen(db, now=now):
+            by_item: dict[Cid | None, list[NewsEntry]] = {}
+            for entry in unseen_news(db, now=now):
                 by_item.setdefault(entry.piece.item, []).append(entry)
             self._snapshot = snapshot = UnreadNews(
                 by_item,
@@ -107,7 +107,9 @@ class UnreadNewsCache:
                 next_change_by_time(db, now=now),
             )
             return snapshot
-        changed: dict[Cid | None, Sequence[Unseen]] = {item: unseen(db, now=now, item=item) for item in items}
+        changed: dict[Cid | None, Sequence[NewsEntry]] = {
+            item: unseen_news(db, now=now, item=item) for item in items
+        }
         until = min([cached.valid_until, *(next_change_by_time(db, now=now, item=item) for item in items)])
         sizes = (
             cached.group_sizes
@@ -120,7 +122,7 @@ class UnreadNewsCache:
         return snapshot
 
 
-def _count_group_sizes(news: Iterable[Sequence[Unseen]]) -> Counter[BundleKey]:
+def _count_group_sizes(news: Iterable[Sequence[NewsEntry]]) -> Counter[BundleKey]:
     groups = group_pieces(
         entry.piece for entries in news for entry in entries if entry.piece.reason in PERSONAL
     )

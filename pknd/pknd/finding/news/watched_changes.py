@@ -16,20 +16,20 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.finding.news.folder_moves import FolderMove, moves_since
 from pknd.library.versions.item_text import load_versions
-from pknd.storage.store.news.arrivals import Came
+from pknd.storage.store.news.arrivals import QueuedArrival
 from pknd.storage.store.news.watched import (
-    Target,
     WatchedRow,
+    WatchTarget,
     is_watched,
     put_watched,
     remove_watched,
     watched_rows,
 )
-from pknd.storage.store.records.audience_changes import later_items, shown_item_of
-from pknd.storage.store.records.lookup import StoredRecord, get_row
+from pknd.storage.store.records.audience_changes import replacement_or_trashed, successor_items
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.records.places import folder_key
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import number_of
+from pknd.storage.store.records.version_list import version_number
 
 
 @value_class
@@ -57,24 +57,24 @@ class WatchedChanges:
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
         self._me = me
         self._rows = {row.target: row for row in watched_rows(db)}
-        self._moved_watches: dict[tuple[Target, Target], WatchedRow] = {}
+        self._moved_watches: dict[tuple[WatchTarget, WatchTarget], WatchedRow] = {}
 
     @property
     def has_moved_watches(self) -> bool:
         return bool(self._moved_watches)
 
-    def find_effect(self, db: sqlite3.Connection, arrival: Came) -> WatchEffect:
-        if not self._rows or (stored := get_row(db, arrival.rowid)) is None:
+    def find_effect(self, db: sqlite3.Connection, arrival: QueuedArrival) -> WatchEffect:
+        if not self._rows or (stored := get_by_rowid(db, arrival.rowid)) is None:
             return NO_EFFECT
         state, is_version = state_of(db, arrival.item), arrival.kind in ITEM_KINDS
         moves = (
             moves_since(db, state, stored.record)
-            if arrival.kind == PLACE or (is_version and arrival.later)
+            if arrival.kind == PLACE or (is_version and arrival.is_later_version)
             else []
         )
         for move in moves:
             self._follow_rename(state, move, stored)
-        is_first = is_version and not arrival.later
+        is_first = is_version and not arrival.is_later_version
         # The first version of a watched page only gives it other readers.
         is_page_watched = not is_first and any(
             self._was_watching(target, stored) for target in page_targets(db, state)
@@ -100,15 +100,15 @@ class WatchedChanges:
             if is_watched(db, old) and not has_items(db, old):
                 remove_watched(db, old.key)
 
-    def _was_watching(self, target: Target, stored: StoredRecord) -> bool:
+    def _was_watching(self, target: WatchTarget, stored: StoredRecord) -> bool:
         """Tell whether the user was already watching `target` when the record `stored` appeared.
 
         Without this check, a new device would report all the old records that it receives as news.
         """
         row = self._rows.get(target)
-        return row is not None and (stored.received if row.is_local else stored.record.time) >= row.made
+        return row is not None and (stored.received if row.is_local else stored.record.time) >= row.created_at
 
-    def _watched_folders(self, state: ItemState, path: str, stored: StoredRecord) -> list[Target]:
+    def _watched_folders(self, state: ItemState, path: str, stored: StoredRecord) -> list[WatchTarget]:
         return [
             folder for folder in folder_targets(state, path, self._me) if self._was_watching(folder, stored)
         ]
@@ -117,8 +117,8 @@ class WatchedChanges:
         self,
         moves: list[FolderMove],
         is_page_watched: bool,
-        folders_before: list[Target],
-        folders_after: list[Target],
+        folders_before: list[WatchTarget],
+        folders_after: list[WatchTarget],
     ) -> str | None:
         """Return "moved-in", "moved-out" or "refiled" for an item's move, or None if the move is not news.
 
@@ -142,7 +142,7 @@ class WatchedChanges:
             former_keys = [
                 replace(folder, path=old).key for old in trail(first.old) if first.new_path_of(old)
             ]
-            if self._rows[folder].was not in former_keys:
+            if self._rows[folder].former_key not in former_keys:
                 return MOVED_IN
         return REFILED if is_page_watched and first.depth is None else None
 
@@ -150,19 +150,19 @@ class WatchedChanges:
         for old in self._watched_folders(state, move.old, stored):
             if (path := move.new_path_of(old.path)) is not None:
                 new = replace(old, path=path)
-                self._rows.setdefault(new, replace(self._rows[old], target=new, was=old.key))
+                self._rows.setdefault(new, replace(self._rows[old], target=new, former_key=old.key))
                 self._moved_watches[old, new] = self._rows[new]
 
 
-def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
+def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[WatchTarget]:
     """Yield every id under which the user may be watching an item. A change of audience gives it a new id."""
-    yield Target(state.item)
+    yield WatchTarget(state.item)
     for old in state.earlier_items:
-        if state.item in later_items(db, old) or state.item == shown_item_of(db, old):
-            yield Target(old)
+        if state.item in successor_items(db, old) or state.item == replacement_or_trashed(db, old):
+            yield WatchTarget(old)
 
 
-def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
+def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[WatchTarget]:
     """List the folders whose watchers hear of an item in folder `path`: that folder and all above it.
 
     Each is listed for the tree of the item's circle and for that of the person who began it. An item that the
@@ -171,10 +171,10 @@ def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
     trees = [state.circle] if state.circle else []
     if state.creator is not None and not (state.circle and state.creator == me):
         trees.append(did_key(state.creator))
-    return [Target(None, tree, folder_path) for tree in trees for folder_path in trail(path)]
+    return [WatchTarget(None, tree, folder_path) for tree in trees for folder_path in trail(path)]
 
 
-def has_items(db: sqlite3.Connection, folder: Target, *, also_trashed: bool = False) -> bool:
+def has_items(db: sqlite3.Connection, folder: WatchTarget, *, also_trashed: bool = False) -> bool:
     """Tell whether any item is in or below a folder. The erased ones do not count."""
     key, is_circle = folder_key(folder.path), name_in(folder.tree) is not None
     tree = folder.tree if is_circle else parse_did_key(folder.tree)
@@ -193,6 +193,6 @@ def _previous_version_number(db: sqlite3.Connection, version: StoredRecord) -> i
         return 0
     parents = load_versions(db, version.record.replaces)
     return max(
-        (number_of(db, parent.record) for parent in parents),
-        default=max(number_of(db, version.record) - 1, 1),
+        (version_number(db, parent.record) for parent in parents),
+        default=max(version_number(db, version.record) - 1, 1),
     )

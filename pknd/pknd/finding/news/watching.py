@@ -25,20 +25,20 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.news.watched import (
-    Target,
     WatchedRow,
+    WatchTarget,
     is_watched,
     put_watched,
     remove_watched,
     watched_rows,
 )
-from pknd.storage.store.records.audience_changes import present_id
+from pknd.storage.store.records.audience_changes import current_item_id
 from pknd.storage.store.records.folder_settings import split_path
-from pknd.storage.store.records.lookup import Filter
-from pknd.storage.store.records.places import key_path
+from pknd.storage.store.records.lookup import ItemFilter
+from pknd.storage.store.records.places import path_of_folder_key
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
-from pknd.storage.store.social.circle_members import departures
+from pknd.storage.store.social.circle_members import departure_times
 
 _LIST_WATCHES_STEP = NextStep(Step.LIST_WATCHES)
 _DEBOUNCE_SECONDS = 0.5
@@ -58,7 +58,7 @@ class WatchList:
             for old, new in self._find_outdated(db):
                 remove_watched(db, old.target.key)
                 if new is not None and not is_watched(db, new):
-                    put_watched(db, replace(old, target=new, was=None))
+                    put_watched(db, replace(old, target=new, former_key=None))
 
         while True:
             await changed.wait(gather=_DEBOUNCE_SECONDS)
@@ -105,7 +105,7 @@ class WatchList:
                 remove_watched(db, row.target.key)
             item = None if target.item is None else cid_text(target.item)
             return _describe_watch(db, view, rows[0], now) or Watched(
-                target.path[1:], rows[0].made, item, target.path
+                target.path[1:], rows[0].created_at, item, target.path
             )
 
         return await self._env.store.write(work)
@@ -127,29 +127,29 @@ class WatchList:
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             target = _resolve_target(db, view, request)
-            ancestors = [Target(None, target.tree, path) for path in trail(target.path)[:-1]]
+            ancestors = [WatchTarget(None, target.tree, path) for path in trail(target.path)[:-1]]
             return is_watched(db, target), _nearest_watched(db, view, ancestors, now)
 
         return await self._env.store.read(work)
 
-    def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, Target | None]]:
+    def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, WatchTarget | None]]:
         """List the obsolete watches, each with its folder's new location, or None if the watch just ends."""
-        view, outdated = self._people.view, list[tuple[WatchedRow, Target | None]]()
+        view, outdated = self._people.view, list[tuple[WatchedRow, WatchTarget | None]]()
         rows = watched_rows(db)
         # A new or restored machine does not know all circles yet, so only a noted departure counts.
-        left_at = departures(db, view.me) if rows else {}
+        left_at = departure_times(db, view.me) if rows else {}
         for row in rows:
             item, tree = row.target.item, row.target.tree
-            circle = state_of(db, present_id(db, item)).circle if left_at and item else tree
+            circle = state_of(db, current_item_id(db, item)).circle if left_at and item else tree
             # A later watch is from a machine that knows of the user's return.
-            if circle in left_at and left_at[circle] >= row.made:
+            if circle in left_at and left_at[circle] >= row.created_at:
                 outdated.append((row, None))
             elif tree in view.circles and (new_target := _find_moved_folder(db, view, row)) is not None:
                 outdated.append((row, new_target))
         return outdated
 
 
-def _find_moved_folder(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> Target | None:
+def _find_moved_folder(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> WatchTarget | None:
     """If a watched folder is now empty, find the folder in another circle that its items moved to, or None.
 
     It must have the same name, and an item whose audience changed since the watch began. The name is the only
@@ -162,11 +162,11 @@ def _find_moved_folder(db: sqlite3.Connection, view: PeopleView, row: WatchedRow
         "SELECT circle, folder FROM moved CROSS JOIN record ON record.rowid = moved.record"
         " CROSS JOIN item_state USING (item) WHERE id = item AND time >= ? AND live AND circle <> ?"
         " AND instr(folder, ?) ORDER BY time DESC, id",
-        (row.made, old.tree, name := f"/{split_path(old.path)[1]}/"),
+        (row.created_at, old.tree, name := f"/{split_path(old.path)[1]}/"),
     )
     for circle, folder in folders:
         if circle in view.circles:
-            return Target(None, circle, key_path(folder[: folder.index(name)] + name))
+            return WatchTarget(None, circle, path_of_folder_key(folder[: folder.index(name)] + name))
     return None
 
 
@@ -177,28 +177,28 @@ def list_watched(db: sqlite3.Connection, view: PeopleView, now: int) -> tuple[Wa
     )
 
 
-def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> Target:
+def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> WatchTarget:
     item, folder, circle, author = request.item, request.folder, request.circle, request.author
     if item is not None and folder is None and circle is None and author is None:
-        return Target(find_item(db, item).record.item_id)
+        return WatchTarget(find_item(db, item).record.item_id)
     if item is not None or (circle is not None and author is not None) or request == WatchedRequest():
         raise DomainError(ErrorCode.BAD_REQUEST, "name a page, or a folder of one team or person")
     path = checked_folder(folder or TOP)
     if circle is not None:
-        return Target(None, find_circle(view, circle).id, path)
+        return WatchTarget(None, find_circle(view, circle).id, path)
     if author is not None:
-        return Target(None, did_key(find_person(db, view, author)), path)
-    candidates = [Target(None, circle_id, path) for circle_id in view.circles]
+        return WatchTarget(None, did_key(find_person(db, view, author)), path)
+    candidates = [WatchTarget(None, circle_id, path) for circle_id in view.circles]
     candidates = [
         target for target in candidates if is_watched(db, target) or has_items(db, target, also_trashed=True)
     ]
     if len(candidates) > 1:
         names = " or ".join(sorted(audience_label(view, target.tree) for target in candidates))
         raise DomainError(ErrorCode.AMBIGUOUS, f"{len(candidates)} teams have this folder", f"name {names}")
-    return candidates[0] if candidates else Target(None, did_key(view.me), path)
+    return candidates[0] if candidates else WatchTarget(None, did_key(view.me), path)
 
 
-def _rows_for(db: sqlite3.Connection, target: Target) -> list[WatchedRow]:
+def _rows_for(db: sqlite3.Connection, target: WatchTarget) -> list[WatchedRow]:
     targets = {target} if target.item is None else set(page_targets(db, state_of(db, target.item)))
     return [row for row in watched_rows(db) if row.target in targets]
 
@@ -225,7 +225,7 @@ def _watched_folder_above(
 
 
 def _nearest_watched(
-    db: sqlite3.Connection, view: PeopleView, folders: list[Target], now: int
+    db: sqlite3.Connection, view: PeopleView, folders: list[WatchTarget], now: int
 ) -> Watched | None:
     nearest = next((folder for folder in reversed(folders) if is_watched(db, folder)), None)
     return None if nearest is None else _describe_watch(db, view, WatchedRow(nearest, 0), now)
@@ -235,12 +235,12 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
     """Describe a watch; None if its page or folder is gone."""
     target = row.target
     if target.item is not None:
-        state = state_of(db, present_id(db, target.item))
+        state = state_of(db, current_item_id(db, target.item))
         if not state.heads or state.ended or (state.circle is not None and state.circle not in view.circles):
             return None
         circle = state.circle and audience_label(view, state.circle)
         title, item = state.text_merge.title, cid_text(state.item)
-        return Watched(title, row.made, item, state.path or TOP, circle, trashed=state.is_trashed)
+        return Watched(title, row.created_at, item, state.path or TOP, circle, trashed=state.is_trashed)
     is_circle = name_in(target.tree) is not None
     if is_circle and target.tree not in view.circles:
         return None
@@ -249,12 +249,24 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
     is_trashed = target.path != TOP and not has_items(db, target)
     if is_circle:
         circle = audience_label(view, target.tree)
-        folder = TreeReader(db, Filter(audience=target.tree, now=now), None).folder(target.path)
+        folder = TreeReader(db, ItemFilter(audience=target.tree, now=now), None).folder(target.path)
         return Watched(
-            folder.title or folder.name or circle, row.made, None, target.path, circle, trashed=is_trashed
+            folder.title or folder.name or circle,
+            row.created_at,
+            None,
+            target.path,
+            circle,
+            trashed=is_trashed,
         )
     owner = parse_did_key(target.tree)
-    folder, name = TreeReader(db, Filter(now=now), owner).folder(target.path), view.name(owner)[0]
+    folder, name = TreeReader(db, ItemFilter(now=now), owner).folder(target.path), view.name(owner)[0]
     return Watched(
-        folder.title or folder.name or name, row.made, None, target.path, None, target.tree, name, is_trashed
+        folder.title or folder.name or name,
+        row.created_at,
+        None,
+        target.path,
+        None,
+        target.tree,
+        name,
+        is_trashed,
     )

@@ -33,11 +33,11 @@ from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted, kept_copies
-from pknd.storage.store.records.lookup import StoredRecord, get
-from pknd.storage.store.records.remarks import own_remarks
+from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted, kept_notes
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.remarks import remarks_by_author
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.settings import ENCLOSED
+from pknd.storage.store.settings import ENCLOSURE_ITEM
 
 MAX_TEXT_BYTES = 512 * 1024
 """A person is to read an enclosure before it goes."""
@@ -172,7 +172,7 @@ class Enclosures:
             if has_ended(db, cid, cid) if is_sent else is_retracted(db, cid, writer):
                 return None
             # A foreign record counts as missing, so that the writer does not learn what is held here.
-            if (stored := get(db, cid)) is None or (
+            if (stored := get_record(db, cid)) is None or (
                 stored.record.author,
                 stored.record.audience,
             ) != expected_origin:
@@ -186,9 +186,9 @@ class Enclosures:
     def check_obsolete(self, db: sqlite3.Connection, stored: StoredRecord) -> tuple[bool, set[Cid]]:
         """Tell whether an own enclosure or kept note has ended, and on which items that depends."""
         me, note, body = self._publisher.people.me, stored.record.item_id, body_of(stored.record)
-        source = get(db, body.derived_from) if body.derived_from else None
+        source = get_record(db, body.derived_from) if body.derived_from else None
         items = [body.answers, body_of(source.record).answers if source and source.record.is_item else None]
-        commented_item = ENCLOSED.of(note).get(db)
+        commented_item = ENCLOSURE_ITEM.of(note).get(db)
         inputs = {Cid(cid) for cid in (note, body.derived_from, commented_item, *items) if cid}
         if state_of(db, note).ended:
             return False, inputs
@@ -198,12 +198,14 @@ class Enclosures:
             return True, inputs
         if is_kept_note(stored.record):
             # Two devices may have kept it at once.
-            copies = [copy.record.item_id for copy in kept_copies(db, body.derived_from or note, me)]
+            copies = [copy.record.item_id for copy in kept_notes(db, body.derived_from or note, me)]
             has_moved = body.answers is not None and has_ended(db, body.answers)
             return has_moved or note in copies[1:], inputs.union(copies)
         if commented_item is None:
             return False, inputs
-        comments = (comment.record.body for comment in own_remarks(db, Cid(commented_item), "comment", me))
+        comments = (
+            comment.record.body for comment in remarks_by_author(db, Cid(commented_item), "comment", me)
+        )
         return not any(isinstance(body, Comment) and body.encloses == note for body in comments), inputs
 
     async def delete(self, note: Cid) -> None:
@@ -222,4 +224,4 @@ class Enclosures:
             return [retraction_draft(version.record.audience, note), *drafts]
 
         await self._publisher.commit_plan(plan)
-        await self._store.write(ENCLOSED.of(note).remove)
+        await self._store.write(ENCLOSURE_ITEM.of(note).remove)

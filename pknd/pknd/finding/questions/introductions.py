@@ -31,9 +31,9 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.wiring import SocialWing
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import OFFERED_TEAM
-from pknd.storage.store.social.invitations import note_team_of_two, saved_invitations
+from pknd.storage.store.social.invitations import mark_team_of_two, saved_invitations
 from pknd.storage.store.social.teams import known_circle
 
 _CLEANUP_INTERVAL_SECONDS = 3600.0
@@ -107,7 +107,7 @@ class Introductions:
                 for name in names
                 if name.casefold() not in used_names and not known_circle(db, named_circle(view.me, name))
             )
-            note_team_of_two(db, named_circle(view.me, name))
+            mark_team_of_two(db, named_circle(view.me, name))
             OFFERED_TEAM.of(named_circle(view.me, name)).put(db, b"")
             return name
 
@@ -181,7 +181,7 @@ class Introductions:
             links = [
                 invitation for invitation in saved_invitations(db, own=True) if invitation.circle == team
             ][:1]
-            if not (links and links[0].content.expires > self._env.now() and get(db, Cid(note))):
+            if not (links and links[0].content.expires > self._env.now() and get_record(db, Cid(note))):
                 ended[team] = [invitation.number for invitation in links]
         return ended
 

@@ -26,9 +26,9 @@ from pknd.library.remarks.answer_notes import reason_cannot_keep
 from pknd.library.remarks.service import RemarkService
 from pknd.social.trust.audiences import readers_in_words
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.conversations import has_ended, kept_copies, read_side
+from pknd.storage.store.records.conversations import has_ended, kept_notes, read_side
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version, state_of
 
 
@@ -79,7 +79,7 @@ class KeptNotes:
         record = find_record(db, ref).record
         question = current_version(db, record.item_id)
         side = read_side(db, record.item_id)
-        answer = thread_of(side).get(name_of(record))
+        answer = thread_of(side).get(first_version_id(record))
         if question is None or question.record.kind != "question" or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer's note can be kept", "name the answer")
         problem = reason_cannot_keep(db, view, side, answer)
@@ -88,11 +88,11 @@ class KeptNotes:
             raise DomainError(
                 ErrorCode.CONFLICT, f"{problem}, so nothing was written", "mark it as solved only"
             )
-        existing_copy = next(iter(kept_copies(db, note, view.me)), None)
+        existing_copy = next(iter(kept_notes(db, note, view.me)), None)
         if existing_copy and state_of(db, existing_copy.record.item_id).is_trashed:
             step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(existing_copy.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
-        is_unchanged = same_result(db, lambda db: (has_ended(db, note), len(kept_copies(db, note, view.me))))
+        is_unchanged = same_result(db, lambda db: (has_ended(db, note), len(kept_notes(db, note, view.me))))
         return _KeepingPlan(
             question,
             side,

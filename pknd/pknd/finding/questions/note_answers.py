@@ -47,8 +47,8 @@ from pknd.social.trust.audiences import readers_in_words
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import current_version, state_of
 
 _FOR_READERS_NOTICE = (
@@ -287,6 +287,6 @@ class NoteAnswers:
 
 
 def _find_current_version(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
-    stored = get(db, cid)
-    item = present_id(db, stored.record.item_id if stored else cid)
+    stored = get_record(db, cid)
+    item = current_item_id(db, stored.record.item_id if stored else cid)
     return None if state_of(db, item).is_trashed else current_version(db, item)

@@ -48,12 +48,12 @@ from pknd.storage.store.records.lookup import (
     BY_COLLEAGUE,
     BY_KNOWN,
     COLUMNS,
-    Filter,
+    ItemFilter,
     StoredRecord,
     filter_clauses,
-    held_of_row,
+    stored_from_row,
 )
-from pknd.storage.store.settings import SKIPPED
+from pknd.storage.store.settings import SKIPPED_QUESTION
 
 _HOUR_MS = 3_600_000
 MAX_IDLE_MS = 30 * 24 * _HOUR_MS
@@ -156,7 +156,7 @@ class QuestionList:
         side = await self._env.store.read(partial(self._read_question, ref=ref))
         if is_skipped and side.owner == self._env.keys.author and side.referral is None:
             raise DomainError(ErrorCode.CONFLICT, "this question is your own", "close it instead")
-        setting = SKIPPED.of(side.item)
+        setting = SKIPPED_QUESTION.of(side.item)
         await self._env.store.write(partial(setting.put, value=True) if is_skipped else setting.remove)
         return await self._describe_question(side.item)
 
@@ -202,14 +202,16 @@ class QuestionList:
         view = self._publisher.people
         now = self._env.now()
         audience = None if question_filter.audience is None else find_audience(view, question_filter.audience)
-        clause, values = filter_clauses(Filter(kind="question", audience=audience, now=now, once=True))
+        clause, values = filter_clauses(
+            ItemFilter(kind="question", audience=audience, now=now, one_per_item=True)
+        )
         rows = db.execute(
             f"SELECT {COLUMNS}, {_LAST_ACTIVITY_SQL} AS active FROM record INDEXED BY record_kind "
             f"WHERE {clause}"  # noqa: S608
             f" AND ({BY_KNOWN} OR {BY_COLLEAGUE}) ORDER BY active DESC, record.id",
             values,
         ).fetchall()
-        questions = [(held_of_row(row[:-1]), row[-1]) for row in rows]
+        questions = [(stored_from_row(row[:-1]), row[-1]) for row in rows]
         items = {version.record.item_id for version, _ in questions}
         for version, last_activity in questions:
             item = version.record.item_id
@@ -218,7 +220,9 @@ class QuestionList:
             # The question stands for its referrals.
             if original_id is not None and (is_own or original_id in items):
                 continue
-            is_hidden = not is_own and (now - last_activity > MAX_IDLE_MS or SKIPPED.of(item).exists(db))
+            is_hidden = not is_own and (
+                now - last_activity > MAX_IDLE_MS or SKIPPED_QUESTION.of(item).exists(db)
+            )
             if is_hidden and not question_filter.all:
                 continue
             side = read_side(db, item)

@@ -42,10 +42,10 @@ from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
 from pknd.social.trust.audiences import readers_in_words
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import MAX_TOUCHED, Topic
-from pknd.storage.store.records.conversations import originals_in, question_of, read_carried
+from pknd.storage.store.changes import MAX_CONVERSATION_ITEMS, Topic
+from pknd.storage.store.records.conversations import copied_originals, question_of, read_carried_question
 from pknd.storage.store.records.fields import STATUS_MARK
-from pknd.storage.store.records.lookup import StoredRecord, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER
 
@@ -93,10 +93,10 @@ class Relay:
         unfinished = set[Cid]()
         while True:
             await store.pause.wait()
-            queue = store.changes.touched
+            queue = store.changes.conversation_items
             view = self._publisher.people
             people = (view.opinions, view.circles, view.due, view.left, view.removed)
-            replan_all = people != planned_for or len(queue) == MAX_TOUCHED
+            replan_all = people != planned_for or len(queue) == MAX_CONVERSATION_ITEMS
             planned_for = people
             touched = {Cid(queue.popleft()) for _ in range(len(queue))}
             subjects = unfinished.union(*(self._subjects_by_dependency.get(cid, ()) for cid in touched))
@@ -153,7 +153,9 @@ class Relay:
         for item in among:
             current = current_version(db, item) if owner_of(db, item) == me else None
             if current and question_of(current.record):
-                subjects.update(filter(None, (question_of(version.record) for version in versions(db, item))))
+                subjects.update(
+                    filter(None, (question_of(version.record) for version in stored_versions(db, item)))
+                )
             elif self._find_own_note(db, item) or db.execute(marked_query, (item, me)).fetchone():
                 subjects.add(item)
         return subjects
@@ -166,12 +168,12 @@ class Relay:
         if note := self._find_own_note(db, subject):
             return self._plan_note(db, note)
         keys = self._env.keys
-        conversation = read_carried(db, subject, keys.author)
+        conversation = read_carried_question(db, subject, keys.author)
         duties = plan_duties(conversation, self._publisher.people, keys.device)
         sides = (conversation.question, *(passage.side for passage in conversation.referrals))
         return _RelayPlan(
             [self._prepare_write(db, duty, subject) for duty in duties],
-            {side.item for side in sides} | originals_in(sides, keys.author),
+            {side.item for side in sides} | copied_originals(sides, keys.author),
             has_deletions=any(isinstance(duty, RetractDuty) for duty in duties),
         )
 
@@ -272,4 +274,4 @@ class Relay:
 
 
 def _are_current(db: sqlite3.Connection, ids: Collection[Cid]) -> bool:
-    return all((stored := get(db, cid)) and stored.shown for cid in ids)
+    return all((stored := get_record(db, cid)) and stored.shown for cid in ids)

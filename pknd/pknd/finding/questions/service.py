@@ -43,8 +43,8 @@ from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.conversations import read_passages, read_side
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.conversations import read_referrals, read_side
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import owner_of, state_of
 
@@ -181,7 +181,9 @@ class Referrals:
         store, record, item = self._env.store, question.record, body_of(question.record)
         note = note and validate_text(without_petnames(self._publisher.people, note), "note")
         check_no_secret(note, audience)
-        text = store.read_now(lambda db: read_text(db, store.files, question, most=SHOWN_TEXT_BYTES))
+        text = store.read_blocking(
+            lambda db: read_text(db, store.files, question, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        )
         quoted = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
         asker = public_name(self._publisher.people, record.author)
         parsed = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
@@ -200,7 +202,7 @@ class Referrals:
         """Map each audience to the user's referral of a question."""
         me, side = self._env.keys.author, read_side(db, question)
         referrals = (
-            passage.side for passage in read_passages(db, side, me) if find_binding(side, passage, me)
+            passage.side for passage in read_referrals(db, side, me) if find_binding(side, passage, me)
         )
         return {
             referral.audience or "": referral.version

@@ -39,7 +39,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter, StoredRecord, get
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_record
 from pknd.storage.store.records.places import folder_moves, place_of
 from pknd.storage.store.records.states import owner_of
 
@@ -94,7 +94,7 @@ class ExpertSearch:
         def find_hits(db: sqlite3.Connection) -> tuple[Sequence[LocalHit], tuple[Suggestion, ...]]:
             if request.question:
                 people = view.neighbours - {view.me} if readers is None else readers
-                item_filter, lang = Filter(now=self._env.now()), self._config.config.lang
+                item_filter, lang = ItemFilter(now=self._env.now()), self._config.config.lang
                 hits = find_answering_notes(
                     db,
                     self._index_reader(db),
@@ -154,7 +154,7 @@ class ExpertSearch:
         me = self._people.view.me
 
         def is_sendable(db: sqlite3.Connection, item: ItemSummary) -> bool:
-            version = get(db, parse_cid(item.id))
+            version = get_record(db, parse_cid(item.id))
             is_picture = (item.media_type or "").startswith("image/")
             if version is None or is_picture or not shows_knowledge(version.record):
                 return False
@@ -236,7 +236,7 @@ class ExpertSearch:
             if own:
                 is_text = note.record.kind in ("note", "page")
                 return note.record if is_text and is_own_work(db, note.record.item_id, view.me) else None
-            candidates = (folder_moves(db, note.record.id)[-1], get(db, note.record.item_id))
+            candidates = (folder_moves(db, note.record.id)[-1], get_record(db, note.record.item_id))
             return next(
                 (version.record for version in candidates if version and version.record.author in people),
                 None,
@@ -244,7 +244,9 @@ class ExpertSearch:
 
         if not people:
             return []
-        item_filter = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
+        item_filter = ItemFilter(
+            now=self._env.now(), author=view.me if own else None, feeds=False, one_per_item=True
+        )
         hits = find_answering_notes(
             db,
             self._index_reader(db),
@@ -272,11 +274,11 @@ class ExpertSearch:
     ) -> Sequence[LocalHit]:
         """Search by the most distinctive stems of an item."""
         index, classes = matcher.index, terms_of(stored.record).classes
-        frequencies = {stem: index.frequency([stem], public_only=False) for stem in classes}
+        frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in classes}
         query = query_of_stems(telling_stems(classes, frequencies, index.totals().documents))
         if not query.terms and question is None:
             return []
-        item_filter = Filter(now=self._env.now())
+        item_filter = ItemFilter(now=self._env.now())
         return matcher.match(ParsedQuery(query), item_filter, limit, rescore=False, embedding=question).hits
 
 

@@ -19,7 +19,7 @@ from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.circles.membership import find_own_circle
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import setting_of, split_path
+from pknd.storage.store.records.folder_settings import folder_setting_of, split_path
 from pknd.storage.store.records.places import folder_key
 from pknd.storage.store.records.states import state_of
 
@@ -93,8 +93,8 @@ def plan_folder_settings(
     for path in sorted(paths):
         if (new_path := folder.target_path(path)) != TOP:
             source_setting, target_setting = (
-                setting_of(db, folder.source, path),
-                setting_of(db, folder.target, new_path),
+                folder_setting_of(db, folder.source, path),
+                folder_setting_of(db, folder.target, new_path),
             )
             # The moved folder gets new siblings, so its old sort position does not apply.
             rank = None if path == folder.path or target_setting.rank else source_setting.rank

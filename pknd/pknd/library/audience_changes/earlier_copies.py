@@ -17,7 +17,7 @@ from pknd.library.links.tables import targets_in
 from pknd.library.sources.existing_items import has_content
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import StoredRecord, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.records.places import folder_key
 from pknd.storage.store.records.states import state_of
 
@@ -63,7 +63,7 @@ def find_copies(
         (originals[source], version)
         for cid, source in rows
         if source in originals
-        if (version := get(db, cid)) and require_item_body(version).copied
+        if (version := get_record(db, cid)) and require_item_body(version).copied
     ]
     items_in_folder = {
         version.record.item_id
@@ -120,13 +120,13 @@ def _find_copy_by_title(
     A title alone prevents a second copy, but does not allow an update.
     """
     for state in same_title_items:
-        first_version = get(db, state.item)
+        first_version = get_record(db, state.item)
         if (
             first_version
             and not (body := require_item_body(first_version)).source
             and (body.path or TOP) == target_path
         ):
-            past_bodies = map(require_item_body, versions(db, original.item))
+            past_bodies = map(require_item_body, stored_versions(db, original.item))
             if any(
                 (past_body.title, past_body.excerpt) == (body.title, body.excerpt)
                 for past_body in past_bodies

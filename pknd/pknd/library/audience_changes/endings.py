@@ -28,7 +28,7 @@ from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import notices_before
+from pknd.storage.store.records.lookup import earlier_notices
 from pknd.storage.store.records.states import state_of
 
 
@@ -85,7 +85,7 @@ def draft_closing_versions(
         copy = copies[replaced.id]
         if replaced.fate is OriginalFate.NOTICE:
             drafts.append(draft_moved_notice(db, replaced.heads, copy.item_id))
-        for old_id in (replaced.id, *(notice.record.item_id for notice in notices_before(db, replaced.id))):
+        for old_id in (replaced.id, *(notice.record.item_id for notice in earlier_notices(db, replaced.id))):
             if old_id in plan.retracted or (old_id == plan.item.id and plan.erased):
                 drafts += history_drafts(db, env.store.files, old_id, copy, people, env.now())
                 if old_id != plan.item.id or annexes is None:

@@ -28,9 +28,13 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.audience_changes import forget_notice, later_items, unchecked_notices
-from pknd.storage.store.records.kept_copies import note_copy
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.audience_changes import (
+    mark_notice_checked,
+    successor_items,
+    unchecked_notices,
+)
+from pknd.storage.store.records.kept_copies import register_copy
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 
 _ARRIVAL_SECONDS = 10.0
@@ -50,7 +54,9 @@ class MissedNotices:
             if notices := await store.read(unchecked_notices):
                 # The new items may be on their way, or a version that undoes the move.
                 have_arrived = partial(store.read, partial(_have_successors, notices=notices))
-                await store.changes.until(have_arrived, Topic.STATES, seconds=_ARRIVAL_SECONDS, gather=0.2)
+                await store.changes.wait_until(
+                    have_arrived, Topic.STATES, seconds=_ARRIVAL_SECONDS, gather=0.2
+                )
                 await caught_up(_CATCH_UP_SECONDS)
             for notice in notices:
                 try:
@@ -60,7 +66,7 @@ class MissedNotices:
                         raise
                     # The user may no longer write there. The edit stays where it is.
                     log.failure("items.edit_not_taken_back", error)
-                await store.write(partial(forget_notice, notice=notice))
+                await store.write(partial(mark_notice_checked, notice=notice))
             await changed.wait()
 
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
@@ -75,7 +81,7 @@ class MissedNotices:
         def save_drafts(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, drafts)
             for copy in signed_copies:
-                note_copy(db, copy.record.id, b"", copy.draft.parsed.title, mover, has_moved=True)
+                register_copy(db, copy.record.id, b"", copy.draft.parsed.title, mover, has_moved=True)
 
         await self._publisher.commit(
             [*signed_copies, *await self._erasing.build_records([erasure])], in_transaction=save_drafts
@@ -84,7 +90,7 @@ class MissedNotices:
     def _plan_withdrawal(
         self, db: sqlite3.Connection, cid: Cid
     ) -> tuple[Erasure, list[PrivateDraft], list[UnsignedVersion]] | None:
-        if (notice := get(db, cid)) is None:
+        if (notice := get_record(db, cid)) is None:
             return None
         keys, state = self._env.keys, state_of(db, notice.record.item_id)
         if not (state.heads and notice.shown and notice.record.author == state.owner):
@@ -101,7 +107,7 @@ class MissedNotices:
             return None
         edits, drafts, copies = MissedEdits(db, self._env, state.item, ()), [], []
         for edit in find_missed_edits(history, own_versions, seen_by_mover, keys.author, keys.device):
-            if later_items(db, state.item) and (draft := edits.draft_of(edit)):
+            if successor_items(db, state.item) and (draft := edits.draft_of(edit)):
                 drafts.append(draft)
             else:
                 copies.append(self._draft_private_copy(own_versions[edit.head]))
@@ -121,4 +127,4 @@ class MissedNotices:
 
 
 def _have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:
-    return all(later_items(db, notice.record.item_id) for notice in load_versions(db, notices))
+    return all(successor_items(db, notice.record.item_id) for notice in load_versions(db, notices))

@@ -15,7 +15,7 @@ from pknd.library.audience_changes.service import AudienceChanger
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE, TRUSTED
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Filter, listed
+from pknd.storage.store.records.lookup import ItemFilter, list_items
 
 
 class TrustedNotes:
@@ -26,9 +26,9 @@ class TrustedNotes:
 
     async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
         """Make each item private. At the end, raise DomainError if any is still for trusted people."""
-        trusted_filter = Filter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
+        trusted_filter = ItemFilter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
         total, problem = (await self._people.readable()).items, ""
-        versions = await self._env.store.read(lambda db: listed(db, trusted_filter, limit=total))
+        versions = await self._env.store.read(lambda db: list_items(db, trusted_filter, limit=total))
         # A note takes its pictures along. The oldest goes first, so that lists keep their order.
         versions.sort(key=lambda version: (version.record.kind == "file", version.record.time))
         for done, version in enumerate(versions):

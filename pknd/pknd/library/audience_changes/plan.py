@@ -47,9 +47,9 @@ from pknd.social.trust.audiences import audience_of, find_audience, readers_in_w
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import later_items, present_id
+from pknd.storage.store.records.audience_changes import current_item_id, successor_items
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import StoredRecord, get, notices_before, versions
+from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
 from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.states import current_version, state_of
 
@@ -115,7 +115,7 @@ def find_changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -
     if split_version(ref)[1] is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
     named_version = find_item(db, ref)
-    version = current_version(db, present_id(db, named_version.record.item_id)) or named_version
+    version = current_version(db, current_item_id(db, named_version.record.item_id)) or named_version
     state = state_of(db, version.record.item_id)
     check_writer(people, state.circle)
     if not controls_item(state, people):
@@ -287,7 +287,7 @@ def _list_erased_ids(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, .
     """
     if item.fate is not OriginalFate.ERASED:
         return ()
-    orphans = orphaned_attachments(db, [version.record for version in versions(db, item.id)])
+    orphans = orphaned_attachments(db, [version.record for version in stored_versions(db, item.id)])
     # An interrupted move may have erased some.
     remaining = (orphan for orphan in orphans if not orphan.ended)
     return (*(orphan.item for orphan in remaining if is_only_attached(db, orphan)), item.id)
@@ -331,14 +331,14 @@ def _plan_replacement(
     """
     state = state_of(db, version.record.item_id)
     heads = load_versions(db, state.heads) or [version]
-    for successor in (state_of(db, cid) for cid in later_items(db, state.item)):
+    for successor in (state_of(db, cid) for cid in successor_items(db, state.item)):
         if (successor.audience or PUBLIC) != new_audience or (
             successor.is_attached and not (is_attachment or state.is_attached)
         ):
             continue
         # Up to 0.5 a move took several commits, and an edit could follow the copy.
         # Rows are numbered in the order of arrival, whatever the clocks say.
-        first_version = get(db, successor.item)
+        first_version = get_record(db, successor.item)
         if version.record.item is None or (
             first_version and all(head.rowid < first_version.rowid for head in heads)
         ):
@@ -367,7 +367,7 @@ def _list_retracted_ids(
     db: sqlite3.Connection, replaced: ReplacedItem, new_audience: str, people: PeopleView
 ) -> list[Cid]:
     candidates = (
-        [] if replaced.fate is OriginalFate.STAYS else [replaced.version, *notices_before(db, replaced.id)]
+        [] if replaced.fate is OriginalFate.STAYS else [replaced.version, *earlier_notices(db, replaced.id)]
     )
     return [
         version.record.item_id
@@ -411,7 +411,7 @@ def _check_origin(
 ) -> None:
     """Refuse to share an excerpt more widely if it may quote another person's non-public text."""
     while (source := require_item_body(version).derived_from) is not None:
-        origin = get(db, source)
+        origin = get_record(db, source)
         if origin is not None and origin.record.audience in (
             None,
             new_audience if name_in(new_audience) else None,

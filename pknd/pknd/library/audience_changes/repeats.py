@@ -21,7 +21,7 @@ from pknd.library.editing.copies import require_item_body
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import take_effect
+from pknd.storage.store.records.ingest import apply_withheld
 from pknd.storage.store.records.lost_audience_changes import lacks_successor, waiting_retractions
 from pknd.storage.store.records.states import current_version
 
@@ -52,7 +52,7 @@ class RepeatedAudienceChanges:
                 await caught_up(_CATCH_UP_SECONDS)
                 for retraction in await store.read(read_waiting):
                     await self._recreate_private_copy(retraction.record.item_id)
-                    await store.write(partial(take_effect, held=retraction))
+                    await store.write(partial(apply_withheld, stored=retraction))
             await changed.wait()
 
     async def _recreate_private_copy(self, item: Cid) -> None:

@@ -64,8 +64,8 @@ from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import StoredRecord, get, versions
+from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
@@ -168,14 +168,14 @@ class AudienceChanger:
             if attachment.existing_copy
         }
         uncopied_ids = [attachment.id for attachment in plan.attachments if not attachment.existing_copy]
-        if plan.base is not None and self._env.store.read_now(
+        if plan.base is not None and self._env.store.read_blocking(
             lambda db: any(is_copy_trashed(db, item, plan.audience) for item in uncopied_ids)
         ):
             raise DomainError(ErrorCode.CONFLICT, "an update would bring back a file that was deleted there")
         if (base := plan.base) is None or uncopied_ids:
             return False
         content = self._draft_copy(plan, plan.item, files).content
-        return self._env.store.read_now(lambda db: is_copy_current(db, base, content, files.values()))
+        return self._env.store.read_blocking(lambda db: is_copy_current(db, base, content, files.values()))
 
     async def _prepare_plan(
         self, ref: str, request: ReadersRequest, folder: FolderMove | None = None
@@ -294,7 +294,7 @@ class AudienceChanger:
                 draft, item=replaced.outdated_copy.record.id, replaces=(replaced.outdated_copy.record.id,)
             )
         if plan.base is not None:
-            replaces = store.read_now(partial(find_replaced_ids, bases=[plan.base.record.id]))
+            replaces = store.read_blocking(partial(find_replaced_ids, bases=[plan.base.record.id]))
             draft = replace(draft, item=plan.base.record.item_id, replaces=replaces)
             draft = draft.with_fields(path=None, rank=None)
         draft, body = (
@@ -302,7 +302,7 @@ class AudienceChanger:
             require_item_body(replaced.version),
         )
         if (source := body.derived_from) is not None:
-            origin = store.read_now(lambda db: get(db, source))
+            origin = store.read_blocking(lambda db: get_record(db, source))
             # Only an own origin may be hidden from the new readers. Another's limits later changes too.
             if (
                 origin is None
@@ -315,7 +315,7 @@ class AudienceChanger:
     def _check_file_secrets(self, db: sqlite3.Connection, item: Item) -> None:
         if item.payload is None or item.payload.size > _MAX_SCANNED_BYTES:
             return
-        data = read_whole(db, self._env.store.files, item.payload)
+        data = read_payload(db, self._env.store.files, item.payload)
         if secret := secret_copy(item.name or "", data):
             raise DomainError(
                 ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {secret}", "share a text without that file"
@@ -325,7 +325,9 @@ class AudienceChanger:
         """Download the old versions of the items that are about to be deleted."""
         # A private note will save their text.
         old_versions = await self._env.store.read(
-            lambda db: [version for cid in (*plan.retracted, *plan.erased) for version in versions(db, cid)]
+            lambda db: [
+                version for cid in (*plan.retracted, *plan.erased) for version in stored_versions(db, cid)
+            ]
         )
         deadline = self._env.monotonic() + _FETCH_SECONDS
         for version in old_versions:

@@ -40,12 +40,12 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.lookup import StoredRecord, notices_before, versions
-from pknd.storage.store.records.places import is_blank_front
+from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, stored_versions
+from pknd.storage.store.records.places import is_blank_front_page
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.social.people import devices_of
-from pknd.storage.store.sources.source_files import came_of_file
+from pknd.storage.store.sources.source_files import is_published_from_file
 
 _MAX_LISTED_NAMES = 10
 _REFERENCE_CHARS = 10
@@ -87,9 +87,9 @@ def describe_item_change(
     yield from _describe_suggestions(db, [plan], people, now)
     if not is_copy:
         yield from warn_of_lost_notes(db, people, item.id)
-    if other_authors := {version.record.author for version in versions(db, item.id) if version.shown} - {
-        people.me
-    }:
+    if other_authors := {
+        version.record.author for version in stored_versions(db, item.id) if version.shown
+    } - {people.me}:
         yield (
             f"the changes by {_format_names(people, other_authors)} in the current text go "
             "along, under your name"
@@ -106,7 +106,7 @@ def describe_item_change(
             yield f"the new readers see its tags: {', '.join(tags)}"
     if (path := find_source_path(db, item.id)) is not None:
         yield f"its file {shown(path)} goes on updating {'the original' if is_copy else 'it'}"
-        if not is_copy and not came_of_file(db, item.id, item.version.record.id):
+        if not is_copy and not is_published_from_file(db, item.id, item.version.record.id):
             yield "with that file's next change the readers get all its text, also what edits have taken out"
             if plan.kind is not ItemKind.PAGE or item.fate is not OriginalFate.NOTICE:
                 yield "copy those edits into the file: its next change is not merged with them"
@@ -125,7 +125,9 @@ def describe_folder_move(
         _audience_with_members(people, folder.target),
     )
     new_items = [plan.item for plan in plans if plan.base is None]
-    kinds = [replaced.version.record.kind for replaced in new_items if not is_blank_front(db, replaced.id)]
+    kinds = [
+        replaced.version.record.kind for replaced in new_items if not is_blank_front_page(db, replaced.id)
+    ]
     amount = pages_and_files(len(kinds) - kinds.count("file"), kinds.count("file"))
     items = f'{amount or "the front page"} of the folder "{folder.path}"'
     yield from _describe_updates(folder, plans, up_to_date_count, people)
@@ -172,7 +174,7 @@ def describe_folder_move(
     if edited := [
         replaced.version
         for replaced in items_with_files
-        if not came_of_file(db, replaced.id, replaced.version.record.id)
+        if not is_published_from_file(db, replaced.id, replaced.version.record.id)
     ]:
         yield f"copy their edits into the files, whose next change replaces them: {_format_titles(edited)}"
     moving_ids = {plan.item.id for plan in plans}
@@ -220,7 +222,7 @@ def summarise_change(
     pages = {plan.item.id for plan in plans}
     deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
     files = {cid for cid in deleted - pages if state_of(db, cid).is_attached}
-    records = [version.record for cid in deleted - files for version in versions(db, cid)]
+    records = [version.record for cid in deleted - files for version in stored_versions(db, cid)]
     records += (remark for cid in deleted - files for remark in all_remarks(db, cid))
     new_readers = {reader for plan in plans if plan.annexes for reader in plan.annexes.new_readers}
     for circle in sorted({state_of(db, cid).circle or "" for cid in deleted} & people.circles.keys()):
@@ -417,7 +419,7 @@ def _describe_history_fate(
     if history_text := describe_history(db, plan.retracted, now, _annexed_remarks(db, [plan], now)):
         fate = "not go along" if item.fate is OriginalFate.RETRACTED else "be deleted for all readers"
         lines.append(f"{history_text} will {fate}; you keep the wording in a private note")
-    for version in (item.version, *notices_before(db, item.id)):
+    for version in (item.version, *earlier_notices(db, item.id)):
         cid, audience = version.record.item_id, version.record.audience or PUBLIC
         if cid not in plan.retracted and (history_text := describe_history(db, [cid], now)):
             lines.append(

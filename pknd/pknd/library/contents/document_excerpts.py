@@ -28,7 +28,7 @@ def local_excerpt(db: sqlite3.Connection, version: StoredRecord) -> str:
     if not isinstance(item := version.record.body, Item):
         return ""
     if (kind := document_of(version.record)) is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
-        extracted = document_text(db, version.rowid, most=_READ_BYTES)
+        extracted = document_text(db, version.rowid, max_bytes=_READ_BYTES)
         if extracted is not None and (extracted.text or extracted.problem is Problem.EMPTY):
             return clipped(excerpt_of(extracted.text, item.title), limits.EXCERPT_BYTES)
     return spoken_excerpt(item.excerpt, item.payload.type) if item.payload else item.excerpt

@@ -32,11 +32,11 @@ from pknd.formats.capture.syntax.comments import (
     without_spans,
 )
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.hidden import hidden_records
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.hidden_comments import hidden_records
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import last_by
+from pknd.storage.store.records.version_list import latest_versions_by
 
 _READ_BYTES = 1024 * 1024
 
@@ -132,7 +132,9 @@ def was_hidden_by_user(
     Only their beginnings count, or a changed word in a passage would reveal the others.
     """
     beginnings = tuple({passage[: len("%%i in (")] for passage in passages})
-    own_versions = (version for item in items for version in last_by(db, item, me, state_of(db, item).heads))
+    own_versions = (
+        version for item in items for version in latest_versions_by(db, item, me, state_of(db, item).heads)
+    )
     return any(
         hidden.strip().startswith(beginnings)
         for version in own_versions
@@ -162,7 +164,9 @@ def with_earlier_comments(
     query = "SELECT 1 FROM record WHERE item = ? AND kind = ? LIMIT 1"
     if db.execute(query, (bases[0].record.item_id, HIDDEN)).fetchone() is None:
         return text
-    last_own_versions = last_by(db, bases[0].record.item_id, me, [base.record.id for base in bases])
+    last_own_versions = latest_versions_by(
+        db, bases[0].record.item_id, me, [base.record.id for base in bases]
+    )
     item = bases[0].record.body
     media_type = item.payload.type if isinstance(item, Item) and item.payload is not None else None
     shared, typed_comments = split_hidden_comments(text.encode("utf-8", "replace"), media_type)
@@ -174,7 +178,7 @@ def with_earlier_comments(
             for insertion in insertions_of(db, own_version.record)
             if insertion[1].strip() not in known
         ]:
-            old_text = read_text(db, files, own_version, most=SHOWN_TEXT_BYTES) or ""
+            old_text = read_text(db, files, own_version, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
             comments += _relocate_comments(missing, old_text.encode(), shared)
     return text if comments == typed_comments else _insert_comments(shared, comments, media_type) or text
 

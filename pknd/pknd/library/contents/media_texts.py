@@ -18,8 +18,8 @@ from pknd.formats.capture.traces.changes import Read, reader_of
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, is_medium
 from pknd.formats.missing_text import Problem
-from pknd.storage.store.index.document_texts import DocumentText, put_text, read_later
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.index.document_texts import DocumentText, put_text, queue_for_reading
+from pknd.storage.store.records.recognised import searchable_words
 
 
 @contextmanager
@@ -63,10 +63,10 @@ def store_document_text(db: sqlite3.Connection, rowid: int, record: Record, pars
     has_file = parsed.data is not None or parsed.path is not None
     if has_file and parsed.media_type != "text/plain" and (parsed.text or parsed.problem):
         put_text(db, rowid, DocumentText(parsed.text or "", parsed.problem))
-        if recognised_in(db, record).parts:
-            read_later(db, rowid)
+        if searchable_words(db, record).parts:
+            queue_for_reading(db, rowid)
     else:
-        read_later(db, rowid)
+        queue_for_reading(db, rowid)
 
 
 def _read_metadata(parsed: ParsedContent, reader: MediaReader) -> Facts | None:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES
-from pknd.storage.store.contents.reading import chunks, read_chunk
+from pknd.storage.store.contents.reading import list_chunk_cids, read_chunk
 from pknd.storage.store.store import Store
 
 
@@ -17,14 +17,14 @@ def make_range_reader(store: Store, payload: Payload) -> Callable[[int, int], by
     BadChunk for damaged content, and OriginalChanged if the file that it was published from has changed.
     """
     files = store.files
-    cids = store.read_now(lambda db: chunks(db, payload, files))
+    cids = store.read_blocking(lambda db: list_chunk_cids(db, payload, files))
     chunk_size = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
     cached_chunk: tuple[int, bytes] = (-1, b"")
 
     def get_chunk(number: int) -> bytes:
         nonlocal cached_chunk
         if cached_chunk[0] != number:
-            data = store.read_now(lambda db: read_chunk(db, files, payload, number, cids[number]))
+            data = store.read_blocking(lambda db: read_chunk(db, files, payload, number, cids[number]))
             cached_chunk = (number, data)
         return cached_chunk[1]
 

@@ -26,7 +26,7 @@ from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
 from pknd.library.contents.hidden_comments import strip_hidden_comments
 from pknd.library.contents.media_texts import open_content
-from pknd.storage.store.contents.own_pieces import Piece, length_of, read_content
+from pknd.storage.store.contents.own_pieces import Piece, content_length, read_content
 
 PAYLOAD_KEY_BYTES = 32
 
@@ -110,7 +110,11 @@ def possible_sizes(parsed: ParsedContent) -> set[int]:
     try:
         with open_content(parsed) as (read, size):
             # Whole, without camera metadata, and without hidden comments.
-            return {size, length_of(cleaned(read, size).pieces, size), strip_hidden_comments(parsed)[0].size}
+            return {
+                size,
+                content_length(cleaned(read, size).pieces, size),
+                strip_hidden_comments(parsed)[0].size,
+            }
     except (OSError, CaptureError):
         return {parsed.size}
 
@@ -143,7 +147,7 @@ def _plan_file(path: Path, media_type: str, key: bytes | None, *, keep_metadata:
             stat_after = os.fstat(descriptor)
     except OSError as error:
         raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
-    length = length_of(pieces, size)
+    length = content_length(pieces, size)
     is_complete = sum(entry.length for entry in entries) == stored_size(length, sealed=key is not None)
     if (stat_before.st_size, stat_before.st_mtime_ns) != (
         stat_after.st_size,

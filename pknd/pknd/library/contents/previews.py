@@ -26,9 +26,9 @@ from pknd.formats.missing_text import GAPS, SCANS, Problem, missing_text
 from pknd.library.contents.parts import make_range_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.recognition import RecognitionJob, job_of
-from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of
-from pknd.storage.store.records.lookup import StoredRecord, get, get_row
+from pknd.storage.store.contents.recognition import RecognitionJob, read_job
+from pknd.storage.store.index.document_texts import DocumentText, document_text, extraction_problems
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
@@ -131,8 +131,8 @@ class Media:
 
         def read_alerts(db: sqlite3.Connection) -> list[Alert]:
             rows_by_reason: dict[str | None, list[int]] = {}
-            for row, problem, has_text in problems_of(db, me):
-                version = get_row(db, row) if problem in SCANS else None
+            for row, problem, has_text in extraction_problems(db, me):
+                version = get_by_rowid(db, row) if problem in SCANS else None
                 if version is None or not stored_words(db, version.record).is_complete:
                     rows_by_reason.setdefault(missing_text(problem, in_part=has_text), []).append(row)
             return [
@@ -203,7 +203,7 @@ def _with_recognised_words(
     db: sqlite3.Connection, detail: ItemDetail, document: DocumentText, file: Cid
 ) -> ItemDetail:
     """Add the recognised words of a file to the details of an item that shows it."""
-    if (version := get(db, file)) is None:
+    if (version := get_record(db, file)) is None:
         return detail
     words, kind, missing = (
         stored_words(db, version.record),
@@ -211,7 +211,7 @@ def _with_recognised_words(
         document.missing_text,
     )
     if not detail.spoken:
-        detail = replace(detail, recognition=_recognition_outcome(job_of(db, version), words))
+        detail = replace(detail, recognition=_recognition_outcome(read_job(db, version), words))
     if not words.parts:
         return detail
     spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
@@ -238,7 +238,7 @@ def _describe_documents(db: sqlite3.Connection, rows: list[int]) -> str:
     items = [
         version.record.body
         for row in rows[:_MAX_LISTED_DOCUMENTS]
-        if (version := get_row(db, row)) is not None
+        if (version := get_by_rowid(db, row)) is not None
     ]
     names = ", ".join(item.name or item.title for item in items if isinstance(item, Item))
     if len(rows) == 1:

@@ -23,10 +23,10 @@ from pknd.network.contents.fetcher import Fetcher, SharedDownload
 from pknd.network.contents.originals import readopt_own_files
 from pknd.network.contents.read_ahead import ReadAhead
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.originals import OriginalChanged, lost_original
-from pknd.storage.store.contents.reading import opened
-from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.contents.damaged_blocks import mark_damaged_as_missing
+from pknd.storage.store.contents.originals import OriginalChanged, lost_original_error
+from pknd.storage.store.contents.reading import decrypt_chunk
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 
 _RESTORE_FILE_HINT = "put the file back, or import it as it is now"
 _PROGRESS_INTERVAL_SECONDS = 0.1
@@ -156,10 +156,10 @@ class ContentReader:
         self, version: StoredRecord, *, reread: bool = True
     ) -> OriginalChanged | None:
         """Check that the file from which the user published an item is still there and unchanged."""
-        source_error = await self._env.store.read(lambda db: lost_original(db, version.rowid))
+        source_error = await self._env.store.read(lambda db: lost_original_error(db, version.rowid))
         if source_error is not None and reread:
             await readopt_own_files(self._env.store, (version.rowid,))
-            source_error = await self._env.store.read(lambda db: lost_original(db, version.rowid))
+            source_error = await self._env.store.read(lambda db: lost_original_error(db, version.rowid))
         # A connected peer may have a copy, so the error is then only returned.
         if source_error is not None and not self._online():
             raise _unreachable_error(source_error)
@@ -168,10 +168,10 @@ class ContentReader:
     async def _delete_damaged_blocks(self, version: StoredRecord) -> bool:
         """Delete an item's damaged blocks so that they are downloaded again. Return True if it had any."""
         files = self._env.store.files
-        if not files.spoiled:
+        if not files.damaged_cids:
             return False
         return bool(
-            await self._env.store.write(lambda db: let_go_of_spoiled(db, files, record=version.rowid))
+            await self._env.store.write(lambda db: mark_damaged_as_missing(db, files, record=version.rowid))
         )
 
     async def _find_payload(self, ref: str) -> tuple[StoredRecord, Item, Payload]:
@@ -203,7 +203,7 @@ class ContentReader:
                     async for number, block in self._stream_blocks(walk, read_ahead, shared_download):
                         plaintext = block
                         if payload.key is not None:
-                            plaintext = await asyncio.to_thread(opened, payload, number, block)
+                            plaintext = await asyncio.to_thread(decrypt_chunk, payload, number, block)
                         yield plaintext[max(0, first - number * chunk_size) : last - number * chunk_size]
                     if walk.wanted is not None and shared_download is not None and shared_download.is_done:
                         shared_download.result()
@@ -214,7 +214,7 @@ class ContentReader:
                 if walk.wanted is not None:
                     # Once each: a disk may spoil whatever is written to it.
                     if walk.wanted.cid in refetched_blocks or not await self._delete_damaged_blocks(version):
-                        is_damaged = walk.wanted.cid in files.spoiled
+                        is_damaged = walk.wanted.cid in files.damaged_cids
                         if author_lacks and source_error is None and not is_damaged:
                             raise await self._author_changed_error(version)
                         raise _unreachable_error(
@@ -232,7 +232,7 @@ class ContentReader:
 
     async def _author_changed_error(self, version: StoredRecord) -> DomainError:
         """Build the error that says that an item's author has changed or removed its file."""
-        refreshed = await self._env.store.read(lambda db: get(db, version.record.id))
+        refreshed = await self._env.store.read(lambda db: get_record(db, version.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
             "its author has changed or removed the file, and no connected computer has the original",

@@ -25,7 +25,7 @@ from pknd.library.contents.media_texts import open_content
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.backup.envelope import MAGIC
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.settings import SAVED_CONTENT, SAVED_VERSIONS
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 from pknd.storage.store.store import Store
@@ -82,7 +82,7 @@ def versions_since_saved(db: sqlite3.Connection, item: Cid, me: AuthorId) -> lis
     """
     if (hex_ids := SAVED_VERSIONS.of(item).get(db)) is None:
         return []
-    records = [version.record for version in versions(db, item) if version.shown]
+    records = [version.record for version in stored_versions(db, item) if version.shown]
     saved_ids = [Cid(bytes.fromhex(hex_id)) for hex_id in hex_ids]
     own_ids = [record.id for record in records if record.author == me and not body_of(record).joined]
     known = Ancestry({record.id: record.replaces for record in records}).upto([*saved_ids, *own_ids])

@@ -16,8 +16,8 @@ from pkn_protocol.records.walk import PayloadWalk
 from pknd.library.references import find_item
 from pknd.network.contents.originals import readopt_own_files
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import blocks_used, get_block, is_complete
-from pknd.storage.store.contents.originals import OriginalChanged, lost_original
+from pknd.storage.store.contents.blocks import get_block, is_complete, list_record_blocks
+from pknd.storage.store.contents.originals import OriginalChanged, lost_original_error
 
 BATCH_SIZE = 200
 _RESTORE_HINT = "restore it from a backup or a peer"
@@ -57,7 +57,7 @@ class Verifier:
                 columns = db.execute("SELECT id, block, head FROM record WHERE rowid = ?", (row,)).fetchone()
                 if columns is None:
                     continue
-                cid, source_error = Cid(columns[0]), lost_original(db, row)
+                cid, source_error = Cid(columns[0]), lost_original_error(db, row)
                 problem, title, checked = self._check_record(db, row, cid, columns[1])
                 payload_count += checked
                 if problem is None and source_error is not None:
@@ -77,7 +77,7 @@ class Verifier:
                     )
             return payload_count, gone, problems  # `gone` counts old versions whose file is lost.
 
-        return self._env.store.read_now(check_rows)
+        return self._env.store.read_blocking(check_rows)
 
     def _check_record(
         self, db: sqlite3.Connection, row: int, cid: Cid, block: bytes
@@ -96,7 +96,7 @@ class Verifier:
             return None, "", 0
         files = self._env.store.files
         if not is_complete(db, row):
-            is_damaged = any(get_block(db, files, cid) is None for cid in blocks_used(db, row))
+            is_damaged = any(get_block(db, files, cid) is None for cid in list_record_blocks(db, row))
             return DAMAGED_CONTENT if is_damaged else None, item.title, 0
         try:
             walk = PayloadWalk(item.payload)

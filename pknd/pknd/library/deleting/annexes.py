@@ -34,12 +34,12 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.kept import Saved
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
+from pknd.storage.store.records.kept_records import SavedRecord
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import number_of
+from pknd.storage.store.records.version_list import version_number
 
 _SIGN_OFF_VERBS = {READ: "read", APPROVED: "approved"}
 _UNSIGNED_WARNING = (
@@ -55,7 +55,7 @@ def annexes_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
         {
             annex.record.item_id: annex
             for page in (item, *earlier_items(db, item))
-            for annex in map(held_of_row, db.execute(query, (page,)).fetchall())
+            for annex in map(stored_from_row, db.execute(query, (page,)).fetchall())
             if body_of(annex.record).annex == page and state_of(db, annex.record.item_id).is_attached
         }.values()
     )
@@ -93,7 +93,7 @@ def annex_drafts(
     labels = dict[frozenset[Cid], str]()
     for signed_versions, sign_offs in signed_texts(db, old_id):
         versions = [version.record for version in signed_versions]
-        label = "version " + " and ".join(str(number_of(db, version)) for version in versions)
+        label = "version " + " and ".join(str(version_number(db, version)) for version in versions)
         labels[frozenset(sign_offs[0].base)] = label
         drafts += _draft_proof_file(
             db, env, view, versions, sign_offs, f"Signatures on {label} of {state.text_merge.title}"
@@ -118,7 +118,7 @@ def annex_drafts(
 
 
 def draft_signature_copies(
-    db: sqlite3.Connection, env: Environment, view: PeopleView, backups: Sequence[Saved]
+    db: sqlite3.Connection, env: Environment, view: PeopleView, backups: Sequence[SavedRecord]
 ) -> list[UnsignedVersion]:
     """Draft the asker's private files of the signatures on texts that a writer has deleted."""
     versions_by_id, drafts = (
@@ -128,7 +128,7 @@ def draft_signature_copies(
     for base, sign_offs in _group_by_text(
         filter(None, (parse_sign_off(backup.record) for backup in backups if backup.is_current))
     ).items():
-        if all(cid in versions_by_id for cid in base) and not all(get(db, cid) for cid in base):
+        if all(cid in versions_by_id for cid in base) and not all(get_record(db, cid) for cid in base):
             title = f"{body_of(versions_by_id[base[0]]).title} (kept)"
             proof = _draft_proof_file(
                 db, env, view, [versions_by_id[cid] for cid in base], sign_offs, f"Signatures on {title}"

@@ -26,11 +26,11 @@ from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.audience_changes import later_items
-from pknd.storage.store.records.kept import Saved
-from pknd.storage.store.records.lookup import StoredRecord, get
-from pknd.storage.store.records.seen import read_seen
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.audience_changes import successor_items
+from pknd.storage.store.records.kept_records import SavedRecord
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.seen_versions import read_seen
 from pknd.storage.store.records.states import state_of
 
 _METADATA_LINES = 2
@@ -47,7 +47,7 @@ class ErasedWorkFinder:
         self,
         db: sqlite3.Connection,
         files: BlockFiles,
-        backups: Sequence[Saved],
+        backups: Sequence[SavedRecord],
         me: AuthorId,
         device: DeviceId,
         safe_ids: Collection[Cid] = (),
@@ -59,7 +59,7 @@ class ErasedWorkFinder:
         self.item = records[0].item_id
         drops = [read_drop(record) for record in records if record.kind == DROP]
         self._history = VersionHistory([record for record in records if record.is_item], drops)
-        self._has_all_survivors = all(drop.about is None or get(db, drop.about) for drop in drops)
+        self._has_all_survivors = all(drop.about is None or get_record(db, drop.about) for drop in drops)
         self.lost_records = [
             backup.record for backup in backups if self._is_lost(backup) and backup.record.id not in safe_ids
         ]
@@ -75,7 +75,7 @@ class ErasedWorkFinder:
             and not self._is_heir(version)
             and not self._has_moved_away(version)
         ]
-        item_ids = [self.item, *later_items(db, self.item)]
+        item_ids = [self.item, *successor_items(db, self.item)]
         self._states = [state for item in item_ids if (state := state_of(db, item)).heads]
         texts = [text for state in self._states if (text := current_text(db, files, state.item))]
         self._remaining_lines = {line for text in texts for line in _stripped_lines(text.text.split("\n"))}
@@ -148,12 +148,14 @@ class ErasedWorkFinder:
             for version in self._lost_versions
             if version not in self._retracted_versions or version.id in newest
         ]
-        remaining = self._hidden_comments_in(cid for cid in self._history.versions if get(self._db, cid))
+        remaining = self._hidden_comments_in(
+            cid for cid in self._history.versions if get_record(self._db, cid)
+        )
         return [comment for comment in self._hidden_comments_in(lost_ids) if comment not in remaining]
 
     def files(self) -> list[Record]:
         """List the deleted versions in which the user uploaded a file, one for each distinct content."""
-        heads = (get(self._db, cid) for state in self._states for cid in state.heads)
+        heads = (get_record(self._db, cid) for state in self._states for cid in state.heads)
         known = {body_of(head.record).payload for head in heads if head}
         uploads = []
         for version in reversed(self._lost_versions):
@@ -194,7 +196,7 @@ class ErasedWorkFinder:
 
         Return line numbers by version id. After a later erasure, these lines must not be kept as the user's.
         """
-        deleted_ids = {cid for cid in self._history.versions if get(self._db, cid) is None}
+        deleted_ids = {cid for cid in self._history.versions if get_record(self._db, cid) is None}
         return self._find_heirs() | {
             cid: [number for number, line in enumerate(self._lines(version)) if line.strip() in foreign]
             for cid, version in self._history.versions.items()
@@ -230,9 +232,11 @@ class ErasedWorkFinder:
 
     def _is_heir(self, version: Record) -> bool:
         backup = self._backups.get(version.id)
-        return backup is not None and backup.borrowed is not None and self._me not in authors_of(version)
+        return (
+            backup is not None and backup.borrowed_lines is not None and self._me not in authors_of(version)
+        )
 
-    def _is_lost(self, backup: Saved) -> bool:
+    def _is_lost(self, backup: SavedRecord) -> bool:
         record = backup.record
         is_automatic = record.is_item and (body_of(record).joined or is_move_notice(record))
         if backup.cause not in self._backups or (is_automatic and not self._is_heir(record)):
@@ -269,7 +273,7 @@ class ErasedWorkFinder:
         for source in (version,) if self._is_heir(version) else (version, *self._ancestors(version)):
             if self._me not in authors_of(source) and not self._is_heir(source):
                 foreign_lines |= _stripped_lines(self._lines(source))
-            elif numbers := set(self._backups[source.id].borrowed or ()):
+            elif numbers := set(self._backups[source.id].borrowed_lines or ()):
                 foreign_lines |= _stripped_lines(
                     line for number, line in enumerate(self._lines(source)) if number in numbers
                 )
@@ -284,7 +288,7 @@ class ErasedWorkFinder:
             visited.add(cid)
             if (backup := self._backups.get(cid)) is None:
                 return False
-            if self._me in authors_of(backup.record) and backup.borrowed is None:
+            if self._me in authors_of(backup.record) and backup.borrowed_lines is None:
                 pending += backup.record.replaces
             elif backup.record.is_item and mergeable_type(backup.record) and self._text(cid) is None:
                 return False
@@ -306,7 +310,7 @@ class ErasedWorkFinder:
                     self._db,
                     self._files,
                     StoredRecord(0, version, 0, False, False, b""),
-                    most=SHOWN_TEXT_BYTES,
+                    max_bytes=MAX_SHOWN_TEXT_BYTES,
                 )
                 if version is not None and mergeable_type(version)
                 else None

@@ -44,12 +44,12 @@ from pknd.library.versions.item_text import ItemText, read_merged_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import read_text, read_whole
+from pknd.storage.store.contents.reading import read_payload, read_text
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decoded
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decode_stored
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.records.versions import state_records_of
 from pknd.storage.store.store import Store
 
 _MAX_LISTED_NAMES = 20
@@ -103,7 +103,7 @@ def warn_of_folder_names(db: sqlite3.Connection, circle: str, words: WordMatcher
     query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
     folders = set()
     for (block,) in db.execute(query, (circle, PLACE)):
-        record = decoded(block)
+        record = decode_stored(block)
         placement = Placement(path=body_of(record).path) if record.is_item else read_placement(record)
         if words.matches_any(placement.path, placement.folder, placement.title):
             folders.add(words.erase_from(placement.path or placement.folder or ""))
@@ -122,7 +122,7 @@ def plan_word_erasure(
     """
     stored_versions = [
         stored
-        for stored in records_of(db, state.item)
+        for stored in state_records_of(db, state.item)
         if stored.record.is_item and stored.record.audience == state.circle
         if not (state.ended and stored.record.id in state.heads)
     ]
@@ -268,11 +268,11 @@ def _is_partly_searched(db: sqlite3.Connection, version: StoredRecord) -> bool:
         return False
     if is_text(payload) or payload.type == SIGNATURES_TYPE:
         return payload.size > (_MAX_SEARCHED_BYTES if is_text(payload) else MAX_FILE_BYTES)
-    extracted = document_text(db, version.rowid, most=1)
+    extracted = document_text(db, version.rowid, max_bytes=1)
     # Only the current version's text is kept. An earlier one with the same content needs no other.
     if extracted is None and (head := current_version(db, version.record.item_id)):
         is_same = body_of(head.record).payload == payload
-        extracted = document_text(db, head.rowid, most=1) if is_same else None
+        extracted = document_text(db, head.rowid, max_bytes=1) if is_same else None
     return extracted is None or extracted.problem is not None
 
 
@@ -361,7 +361,7 @@ def _read_searchable_text(db: sqlite3.Connection, files: BlockFiles, version: St
     """Read a version's text, or the text extracted from its file. Return None if the text has not arrived."""
     payload = body_of(version.record).payload
     if payload is not None and is_text(payload):
-        return read_text(db, files, version, most=_MAX_SEARCHED_BYTES)
+        return read_text(db, files, version, max_bytes=_MAX_SEARCHED_BYTES)
     if payload is not None and payload.type == SIGNATURES_TYPE and payload.size <= MAX_FILE_BYTES:
         return _read_proof_text(db, files, payload) if is_complete(db, version.rowid) else None
     extracted = document_text(db, version.rowid)
@@ -369,7 +369,7 @@ def _read_searchable_text(db: sqlite3.Connection, files: BlockFiles, version: St
 
 
 def _read_proof_text(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> str:
-    data = read_whole(db, files, payload)
+    data = read_payload(db, files, payload)
     try:
         proof = check_proof(data)
     except BadProof:

@@ -19,8 +19,8 @@ from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.item_names import titled
-from pknd.storage.store.records.lookup import StoredRecord, versions
+from pknd.storage.store.records.item_names import items_with_title
+from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import version_numbers
@@ -33,7 +33,7 @@ def old_versions_and_comments(
     heads = state_of(db, item).heads
     old_versions = [
         version
-        for version in versions(db, item)
+        for version in stored_versions(db, item)
         if version.shown and version.record.id not in heads and not is_move_notice(version.record)
     ]
     return old_versions, list(remarks_on(db, item, now=now).comments)
@@ -51,7 +51,7 @@ def history_drafts(
         for comment in comments
         if isinstance(comment.record.body, Comment)
     ]
-    all_versions = versions(db, item)
+    all_versions = stored_versions(db, item)
     numbers = version_numbers(all_versions, item, state_of(db, item).late_versions)
     for version in all_versions:
         if version.shown and not is_move_notice(version.record):
@@ -75,7 +75,7 @@ def history_drafts(
     # An interrupted change may have written some.
     saved_texts = {
         note_content.text
-        for note in titled(db, title)
+        for note in items_with_title(db, title)
         if note.record.audience == PRIVATE and (note_content := parse_stored_text(db, files, note.record))
     }
     parsed_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)

@@ -29,20 +29,25 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.kept import (
-    forget_saved,
-    hand_over_content,
-    has_losses,
+from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.kept_copies import (
+    canonical_copy,
+    duplicate_copies,
+    kept_copy_of,
+    register_copy,
+)
+from pknd.storage.store.records.kept_records import (
+    erase_saved_records,
+    has_lost_records,
     saved_items,
     saved_records,
+    transfer_blocks,
 )
-from pknd.storage.store.records.kept_copies import copy_of, first_copy, note_copy, surplus_copies
-from pknd.storage.store.records.late_versions import late_versions, note_drafted
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.seen import seen_fields
+from pknd.storage.store.records.late_versions import late_versions, mark_drafted
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.seen_versions import seen_fields
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import knowledge
+from pknd.storage.store.records.versions import gather_knowledge
 
 _BATCH_DELAY_SECONDS = 0.5
 """Delay for batching changes, because one erasure may arrive as several records."""
@@ -87,9 +92,9 @@ class ErasedWorkSaver:
         changed = store.changes.wakeup(Topic.KEPT)
         arrived = store.changes.wakeup(Topic.KEPT, Topic.STATES)
         while True:
-            if await store.read(lambda db: has_losses(db) or bool(self._items_with_late_edits(db))):
+            if await store.read(lambda db: has_lost_records(db) or bool(self._items_with_late_edits(db))):
                 await sync.wait_until_caught_up(_TEXT_TIMEOUT_SECONDS)
-                await store.changes.until(
+                await store.changes.wait_until(
                     lambda: store.read(_has_remaining_texts),
                     Topic.COMMITS,
                     seconds=_TEXT_TIMEOUT_SECONDS,
@@ -98,7 +103,7 @@ class ErasedWorkSaver:
             items = await store.read(lambda db: sorted({*saved_items(db), *self._items_with_late_edits(db)}))
             self._is_waiting = False
             is_done = all([await self._try_to_save(item) for item in items])
-            for duplicate, first in await store.read(surplus_copies):
+            for duplicate, first in await store.read(duplicate_copies):
                 await self._delete_duplicate(duplicate, first)
             wakeup = arrived if self._is_waiting else changed
             await wakeup.wait(None if is_done else _RETRY_SECONDS, gather=_BATCH_DELAY_SECONDS)
@@ -128,17 +133,17 @@ class ErasedWorkSaver:
         def finish(db: sqlite3.Connection) -> None:
             for signed_draft in signed_drafts:
                 if signed_draft.draft.same_content_as is not None:
-                    hand_over_content(db, signed_draft.draft.same_content_as, signed_draft.record)
+                    transfer_blocks(db, signed_draft.draft.same_content_as, signed_draft.record)
             for draft, copy in (
                 *plan.published_drafts,
                 *((signed_draft.draft, signed_draft.record.id) for signed_draft in signed_drafts),
             ):
-                note_copy(
+                register_copy(
                     db, copy, draft.fields.handle or b"", draft.parsed.title, plan.eraser, plan.has_moved
                 )
             put_missed_drafts(db, plan.missed_edit_drafts)
-            note_drafted(db, plan.late_versions)
-            forget_saved(db, item, plan.borrowed_lines)
+            mark_drafted(db, plan.late_versions)
+            erase_saved_records(db, item, plan.borrowed_lines)
 
         await self._publisher.commit(signed_drafts, plan.precondition, in_transaction=finish)
         for file in plan.stranded_files:
@@ -172,7 +177,7 @@ class ErasedWorkSaver:
         drafts += draft_signature_copies(db, self._env, self._publisher.people, backups)
         causes = (backup.record for backup in reversed(backups) if backup.record.kind in (DROP, "retraction"))
         drafts_with_copies = [
-            (draft, first_copy(db, draft.fields.handle or b"", draft.parsed.title)) for draft in drafts
+            (draft, canonical_copy(db, draft.fields.handle or b"", draft.parsed.title)) for draft in drafts
         ]
         borrowed = finder.find_borrowed_lines()
         return _SavePlan(
@@ -196,20 +201,22 @@ class ErasedWorkSaver:
         """
         me = self._env.keys.author
         extra_fields, copy_details = await self._env.store.read(
-            lambda db: (seen_fields(db, duplicate, me), copy_of(db, duplicate))
+            lambda db: (seen_fields(db, duplicate, me), kept_copy_of(db, duplicate))
         )
         if copy_details is not None:
             draft = retraction_draft(
                 PRIVATE,
                 duplicate,
                 extra=extra_fields,
-                in_transaction=lambda db: note_copy(db, first, *copy_details),
+                in_transaction=lambda db: register_copy(db, first, *copy_details),
             )
             await self._publisher.commit([draft])
 
 
 def _no_further_erasure(db: sqlite3.Connection, item: Cid, borrowed: Collection[Cid]) -> Precondition:
-    return same_result(db, lambda db: (saved_records(db, item), [bool(get(db, cid)) for cid in borrowed]))
+    return same_result(
+        db, lambda db: (saved_records(db, item), [bool(get_record(db, cid)) for cid in borrowed])
+    )
 
 
 def _has_remaining_texts(db: sqlite3.Connection) -> bool:
@@ -222,12 +229,12 @@ def _has_remaining_texts(db: sqlite3.Connection) -> bool:
             for backup in backups
             if backup.record.kind == DROP and backup.record.id in causes
         ]
-        if any(drop.about and get(db, drop.about) is None for drop in drops):
+        if any(drop.about and get_record(db, drop.about) is None for drop in drops):
             return False
         if drops and state_of(db, item).text_merge.awaited:
             return False
-        if (successor := new_item_of(db, item)) is not None:
-            has_text = knowledge(db, successor).has_text
+        if (successor := replacement_of(db, item)) is not None:
+            has_text = gather_knowledge(db, successor).has_text
             if not all(has_text(head.record) for head in load_versions(db, state_of(db, successor).heads)):
                 return False
     return True

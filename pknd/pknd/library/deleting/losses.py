@@ -20,8 +20,8 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pknd.library.versions.editors import is_admin
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import COLUMNS, held_of_row
-from pknd.storage.store.records.remarks import REMARKS, name_of
+from pknd.storage.store.records.lookup import COLUMNS, stored_from_row
+from pknd.storage.store.records.remarks import IS_REMARK, first_version_id
 from pknd.storage.store.records.sign_offs import sign_offs_on
 
 SIGNED_VERSIONS_WARNING = (
@@ -39,7 +39,7 @@ def count_losses(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
         if record.is_item:
             losses.add(("versions", record.id))
         elif (sign_off := parse_sign_off(record)) is None:
-            losses.add(("comments" if record.kind == "comment" else "remarks", name_of(record)))
+            losses.add(("comments" if record.kind == "comment" else "remarks", first_version_id(record)))
         elif sign_off.mark in _LOSS_KIND_BY_MARK:
             losses.add((_LOSS_KIND_BY_MARK[sign_off.mark], sign_off.request))
     for item in {record.item_id for record in records if record.is_item and name_in(record.audience or "")}:
@@ -67,8 +67,8 @@ def format_authors(records: Iterable[Record], view: PeopleView) -> str:
 
 def all_remarks(db: sqlite3.Connection, item: Cid) -> list[Record]:
     """List the remarks on an item for any audience, including their old versions."""
-    query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND {REMARKS}"  # noqa: S608
-    return [held_of_row(row).record for row in db.execute(query, (item,))]
+    query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND {IS_REMARK}"  # noqa: S608
+    return [stored_from_row(row).record for row in db.execute(query, (item,))]
 
 
 def protected_versions(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> set[Cid]:

@@ -34,34 +34,38 @@ from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.private_drafts import (
-    Base,
-    Cause,
+    DraftBase,
+    DraftCause,
     PrivateDraft,
     private_draft,
     private_drafts,
     put_private_draft,
 )
-from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.audience_changes import replacement_of
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.kept import Saved
+from pknd.storage.store.records.hidden_comments import hidden_records
+from pknd.storage.store.records.kept_records import SavedRecord
 from pknd.storage.store.records.late_versions import late_versions
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import level_of, records_of
+from pknd.storage.store.records.versions import level_of, state_records_of
 
 
 class MissedEdits:
     """Finder of the user's missed edits of one item. Use an instance within one transaction."""
 
-    def __init__(self, db: sqlite3.Connection, env: Environment, item: Cid, backups: Sequence[Saved]) -> None:
+    def __init__(
+        self, db: sqlite3.Connection, env: Environment, item: Cid, backups: Sequence[SavedRecord]
+    ) -> None:
         self._db, self._env, self._backups = db, env, backups
         self.state = state_of(db, item)
         self._drops = drops_of(db, item)
-        self._stored_versions = [stored.record for stored in records_of(db, item) if stored.record.is_item]
+        self._stored_versions = [
+            stored.record for stored in state_records_of(db, item) if stored.record.is_item
+        ]
         copies = [copy.record for copy in backups]
         self._history = VersionHistory(
             [*(record for record in copies if record.is_item), *self._stored_versions], self._drops
@@ -70,7 +74,7 @@ class MissedEdits:
         self.has_moved = any(
             record.id in causes and record.extra.get("ended") == ENDED_MOVED for record in copies
         )
-        self._successor = new_item_of(db, item) if self.has_moved else None
+        self._successor = replacement_of(db, item) if self.has_moved else None
         self._deleted_records = {copy.record.id: copy.record for copy in backups if copy.cause is not None}
         if self.state.ended:
             dropped_ids = (cid for drop in self._drops if drop.ended for cid in drop.record.replaces)
@@ -124,16 +128,16 @@ class MissedEdits:
                 _, mark, fragment = file_name(link).partition("#")
                 files[file_name(link)] = cid_text(file) + mark + quote(fragment, safe="%&,:=")
         level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
-        base = Base(self.state.item, edit.bases, level, base_content)
+        base = DraftBase(self.state.item, edit.bases, level, base_content)
         edited_content = replace(edited_content, text=replace_names_with_ids(edited_content.text, files))
         return PrivateDraft(
-            cid_text(edit.head), base, edited_content, self._env.now(), Cause.LATE, edit.versions
+            cid_text(edit.head), base, edited_content, self._env.now(), DraftCause.LATE, edit.versions
         )
 
     def find_safe_records(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
         """Select the user's deleted records that need no private copy."""
         me = self._env.keys.author
-        safe = {cid for draft in drafts for cid in draft.late}
+        safe = {cid for draft in drafts for cid in draft.late_versions}
         if any(drop.ended and drop.record.author == me for drop in self._drops):
             return safe | self._seen_ids
         if self._successor is None:
@@ -193,7 +197,7 @@ class MissedEdits:
             self._db,
             self._env.store.files,
             StoredRecord(0, version, 0, False, False, b""),
-            most=SHOWN_TEXT_BYTES,
+            max_bytes=MAX_SHOWN_TEXT_BYTES,
         )
 
     def _hidden_records(self, about: Cid) -> list[Record]:
@@ -213,9 +217,9 @@ def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) ->
 
 
 def missed_edit_alerts(db: sqlite3.Connection) -> list[Alert]:
-    missed = [draft for draft in private_drafts(db) if draft.cause in (Cause.LATE, Cause.MOVED)]
+    missed = [draft for draft in private_drafts(db) if draft.cause in (DraftCause.LATE, DraftCause.MOVED)]
     if not missed:
         return []
     more = f" and of {len(missed) - 1} more" if len(missed) > 1 else ""
-    text = f"your edit of {missed[0].present.title!r}{more} missed an erasure or a move, and is now a draft"
+    text = f"your edit of {missed[0].content.title!r}{more} missed an erasure or a move, and is now a draft"
     return [Alert("missed-edit", text, Notice("", NextStep(Step.LIST_DRAFTS)))]

@@ -20,7 +20,7 @@ from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVe
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.versions.successors import order_replaced_ids
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.store import Store
@@ -53,7 +53,7 @@ class AttachmentNarrower:
         self.new_ids = new_ids
 
     def _relink_note(self, item: Cid, new_ids: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:
-        state = self._store.read_now(partial(state_of, item=item))
+        state = self._store.read_blocking(partial(state_of, item=item))
         signed_drafts = self._publisher.sign_all(
             _draft_relinked_versions(self._store, state, new_ids, self._publisher.people)
         )
@@ -65,7 +65,7 @@ class AttachmentNarrower:
             *(signed_draft.record.id for signed_draft in signed_drafts),
             *(cid for cid in state.heads if cid not in replaced_ids),
         )
-        return [*signed_drafts, self._store.read_now(partial(draft_trashing, state=state, heads=heads))]
+        return [*signed_drafts, self._store.read_blocking(partial(draft_trashing, state=state, heads=heads))]
 
 
 def _draft_relinked_versions(
@@ -73,14 +73,14 @@ def _draft_relinked_versions(
 ) -> list[UnsignedVersion]:
     """Draft the versions of a note that link to the `new_ids` copies of its attachments."""
     cid = note.item
-    all_versions, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
+    all_versions, sources = store.read_blocking(lambda db: (stored_versions(db, cid), sources_of(db, cid)))
     drafts = []
     for version in all_versions:
         record, item = version.record, version.record.body
         if not (record.id in note.heads and record.author == people.me and isinstance(item, Item)):
             continue
         parsed = replace_item_ids(load_content(store, version, people), new_ids)
-        targets = store.read_now(
+        targets = store.read_blocking(
             partial(choose_link_targets, hrefs=hrefs_of(parsed), path=None, base_ids=[record.id])
         )
         drafts.append(

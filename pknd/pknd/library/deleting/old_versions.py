@@ -31,7 +31,13 @@ from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_row, notices_before, versions
+from pknd.storage.store.records.lookup import (
+    ITEM_KIND_LIST,
+    StoredRecord,
+    earlier_notices,
+    get_by_rowid,
+    stored_versions,
+)
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 
@@ -84,7 +90,7 @@ class OldVersions:
             (await self._deleting.erase(plan))[1] if old_versions or plan.draft_survivor is not None else []
         )
         attachment_warnings = [f"the attachment {file.title!r} {file.note}" for file in files]
-        notices = await store.read(lambda db: notices_before(db, head.record.item_id))
+        notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
         for notice in notices:
             more_versions, warnings = await self._drop_before_move(notice)
             old_versions, signature_warnings = old_versions + more_versions, signature_warnings + warnings
@@ -134,7 +140,9 @@ class OldVersions:
         Warnings about signatures are returned too.
         """
         item, me = notice.record.item_id, self._env.keys.author
-        all_versions, state = await self._env.store.read(lambda db: (versions(db, item), state_of(db, item)))
+        all_versions, state = await self._env.store.read(
+            lambda db: (stored_versions(db, item), state_of(db, item))
+        )
         own_versions = [
             version.record
             for version in reversed(all_versions)
@@ -176,7 +184,7 @@ class OldVersions:
         Return (the plan, the current version, the versions by other authors).
         """
         item, view = find_item(db, ref).record.item_id, self._publisher.people
-        all_versions, state = versions(db, item), state_of(db, item)
+        all_versions, state = stored_versions(db, item), state_of(db, item)
         foreign_versions = [version for version in all_versions if version.record.author != view.me]
         if len(foreign_versions) == len(all_versions):
             raise DomainError(
@@ -224,7 +232,7 @@ class OldVersions:
         return {
             version.record.item_id: version.record.body.title
             for row in rows
-            if (version := get_row(db, row)) is not None
+            if (version := get_by_rowid(db, row)) is not None
             and isinstance(version.record.body, Item)
             and self._leaks_hidden_comments(db, version)
         }
@@ -233,5 +241,5 @@ class OldVersions:
         payload = version.record.body.payload if isinstance(version.record.body, Item) else None
         if payload is None or payload.type not in (MARKDOWN, HTML) or version.record.audience == PRIVATE:
             return False
-        text = read_text(db, self._env.store.files, version, most=ANALYSED_TEXT_BYTES)
+        text = read_text(db, self._env.store.files, version, max_bytes=ANALYSED_TEXT_BYTES)
         return bool(comment_spans(text or "", payload.type))

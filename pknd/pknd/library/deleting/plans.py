@@ -42,14 +42,14 @@ from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.distinct import distinct_records
+from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.distinct_versions import distinct_records_sql
 from pknd.storage.store.records.drops import dropped_versions, drops_of
-from pknd.storage.store.records.lookup import StoredRecord, get
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
-from pknd.storage.store.records.versions import level_of, records_of
+from pknd.storage.store.records.versions import level_of, state_records_of
 from pknd.storage.store.store import Store
 
 NOT_ERASED_WARNING = (
@@ -137,7 +137,7 @@ def has_other_authors(db: sqlite3.Connection, view: PeopleView, state: ItemState
     """Tell whether an item is in one of the user's circles and has other authors. Erased versions count."""
     by_others = "+author <> ?5 AND +audience = ?6"
     query = (
-        f"SELECT 1 FROM {distinct_records('?1')} AND kind IN (?2, ?3) AND {by_others}"  # noqa: S608
+        f"SELECT 1 FROM {distinct_records_sql('?1')} AND kind IN (?2, ?3) AND {by_others}"  # noqa: S608
         f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND kind = ?4 AND {by_others}"
     )
     values = (state.item, PAGE, state.kind, DROP, view.me, state.circle)
@@ -151,7 +151,7 @@ def has_other_authors(db: sqlite3.Connection, view: PeopleView, state: ItemState
 
 def has_missing_versions(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item has versions that this machine neither holds nor knows to be erased."""
-    stored_versions = [stored.record for stored in records_of(db, item) if stored.record.is_item]
+    stored_versions = [stored.record for stored in state_records_of(db, item) if stored.record.is_item]
     referenced_ids = {
         item,
         *(cid for version in stored_versions for cid in version.replaces),
@@ -264,8 +264,8 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
 
 def _has_editable_text(db: sqlite3.Connection, state: ItemState) -> bool:
     """Tell whether an item's text is on this machine, and can get a next version."""
-    head = get(db, state.text_merge.merged[0])
-    if head is None or state.ended or new_item_of(db, state.item):
+    head = get_record(db, state.text_merge.merged[0])
+    if head is None or state.ended or replacement_of(db, state.item):
         return False
     return mergeable_type(head.record) is not None and is_complete(db, head.rowid)
 
@@ -274,12 +274,12 @@ def prepare_rewrite(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
 ) -> Callable[[Store], UnsignedVersion]:
     """Prepare an edit of the item's current text. Return a function that builds the new version's draft."""
-    lead = None if state.main_head is None else get(db, state.main_head)
+    lead = None if state.main_head is None else get_record(db, state.main_head)
     if lead is None:
         raise DomainError(ErrorCode.CONFLICT, "it has no current version")
 
     def draft(store: Store) -> UnsignedVersion:
-        plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
+        plan = store.read_blocking(lambda db: plan_edit(db, store.files, lead, state, request, view))
         parsed = apply_edit(store, plan.base_version, plan.item, plan.request, view, plan.text)
         parsed, has_new_text = (
             replace(parsed, kind=plan.kind, is_title_given=None),
@@ -305,7 +305,7 @@ def history_of(db: sqlite3.Connection, state: ItemState) -> VersionHistory:
 
 
 def _circle_versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
-    found = (stored.record for stored in records_of(db, state.item))
+    found = (stored.record for stored in state_records_of(db, state.item))
     return sorted(
         (record for record in found if record.is_item and record.audience == state.circle),
         key=lambda version: version.time,
@@ -402,7 +402,9 @@ def _plan_remark_erasure(
     db: sqlite3.Connection, remark: Record, state: ItemState, view: PeopleView
 ) -> Erasure:
     remark_versions = tuple(
-        candidate for candidate in circle_remarks(db, state) if name_of(candidate) == name_of(remark)
+        candidate
+        for candidate in circle_remarks(db, state)
+        if first_version_id(candidate) == first_version_id(remark)
     )
     note = f"erases the {remark.kind} by {format_authors([remark], view)}, for all members"
     return Erasure(

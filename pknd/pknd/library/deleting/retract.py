@@ -52,17 +52,17 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_private_now, later_items, return_files
-from pknd.storage.store.records.lookup import StoredRecord, get, notices_before, versions
-from pknd.storage.store.records.remarks import name_of, remarks_named
-from pknd.storage.store.records.seen import seen_fields
+from pknd.storage.store.records.audience_changes import is_private_now, restore_source_files, successor_items
+from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
+from pknd.storage.store.records.remarks import find_remark_versions, first_version_id
+from pknd.storage.store.records.seen_versions import seen_fields
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.rows import parts
+from pknd.storage.store.rows import slice_into_batches
+from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.imports import last_import
-from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import (
     SourceFile,
-    note_retracted_text,
+    save_retracted_fingerprint,
     source_at,
     sources_below,
     sources_of,
@@ -134,7 +134,10 @@ class Retractor:
         attachments = await self._plan_attachments(targets) if to_restore else attachments
         attachment_outcomes, remaining_items = list[AttachmentOutcome](), {target.item for target in targets}
         # Older copies go first, since a second call would not find them. The reply lists them last.
-        for batch in (*parts(originals, _BATCH_SIZE), *parts(requested, _BATCH_SIZE)):
+        for batch in (
+            *slice_into_batches(originals, _BATCH_SIZE),
+            *slice_into_batches(requested, _BATCH_SIZE),
+        ):
             remaining_items -= {target.item for target in batch}
             batch_attachments = [
                 attachment
@@ -171,7 +174,7 @@ class Retractor:
             lambda db: [
                 _plan_retraction(db, notice)
                 for target in targets
-                for notice in notices_before(db, target.item)
+                for notice in earlier_notices(db, target.item)
                 if notice.record.item_id not in target_items and may_delete_alone(db, view, notice)
             ]
         )
@@ -180,7 +183,7 @@ class Retractor:
         store, view, now = self._env.store, self._people.view, self._env.now()
 
         def draft_history(db: sqlite3.Connection) -> list[UnsignedVersion]:
-            successors = later_items(db, item)
+            successors = successor_items(db, item)
             if (successor := current_version(db, successors[0]) if successors else None) is None:
                 return []
             annexes = annex_drafts(db, self._env, view, item, successors[0], PRIVATE)
@@ -193,7 +196,7 @@ class Retractor:
         """Undo an import's change to an item's audience, by restoring the original for its old readers."""
         store = self._env.store
         notices, earlier_ids = await store.read(
-            lambda db: (notices_before(db, item), state_of(db, item).earlier_items)
+            lambda db: (earlier_notices(db, item), state_of(db, item).earlier_items)
         )
         for notice in notices:
             if notice.record.item_id in earlier_ids[:1]:
@@ -201,7 +204,7 @@ class Retractor:
                 [signed_draft] = await self._publisher.sign([draft])
                 await self._publisher.commit(
                     [signed_draft],
-                    in_transaction=partial(return_files, item=item, version=signed_draft.record),
+                    in_transaction=partial(restore_source_files, item=item, version=signed_draft.record),
                 )
 
     async def _list_former_readers(self, targets: Sequence[RetractionTarget]) -> tuple[FormerReader, ...]:
@@ -278,7 +281,7 @@ class Retractor:
 
         def store_fingerprints(db: sqlite3.Connection) -> None:
             for file, digest in fingerprints:
-                note_retracted_text(db, file, digest)
+                save_retracted_fingerprint(db, file, digest)
 
         return store_fingerprints
 
@@ -324,7 +327,9 @@ class Retractor:
             *(precondition for target in batch for precondition in target.preconditions),
         )
         return [
-            replace(self._describe_target(target), versions=outcome.removed, retraction=cid_text(record.id))
+            replace(
+                self._describe_target(target), versions=outcome.removed_count, retraction=cid_text(record.id)
+            )
             for target, (record, outcome) in zip(batch, stored[-len(batch) :], strict=True)
         ]
 
@@ -343,7 +348,7 @@ class Retractor:
         me, own_records = self._env.keys.author, dict[Cid, StoredRecord]()
         for stored in records:
             if stored.record.kind in ABOUT_KINDS:
-                own_records[name_of(stored.record)] = _require_own_remark(
+                own_records[first_version_id(stored.record)] = _require_own_remark(
                     stored, self._people.view, state_of(db, stored.record.item_id)
                 )
             # An import may have continued other people's items.
@@ -363,7 +368,7 @@ class Retractor:
 
 def _find_original_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> Cid | None:
     """Find the original of a comment that the user passed on."""
-    copies = (get(db, cid) for _, cid, _ in remarks_named(db, name, me))
+    copies = (get_record(db, cid) for _, cid, _ in find_remark_versions(db, name, me))
     return next((original_of(copy.record) for copy in copies if copy), None)
 
 
@@ -396,7 +401,7 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last
             source.item
             for source in (*([] if exact_source is None else [exact_source]), *sources_below(db, path))
         ]
-        found += [item for item, _ in left_below(db, path)]
+        found += [item for item, _ in former_items_below(db, path)]
         if not found:
             raise DomainError(
                 ErrorCode.NO_SUCH_ITEM,
@@ -428,7 +433,7 @@ def _find_audience_changes_to_undo(db: sqlite3.Connection, request: RetractReque
     items = () if last is None else last.items
     # After a confirmation, clients list all the import's ids instead of setting `last_import`.
     if request.last_import or (not request.dry_run and set(request.items) == set(map(cid_text, items))):
-        return {item for item in items if notices_before(db, item)}
+        return {item for item in items if earlier_notices(db, item)}
     return set()
 
 
@@ -449,7 +454,7 @@ def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[
     return [
         (source.file, fingerprint(parsed.text))
         for source in sources_of(db, item)
-        if (version := get(db, source.record))
+        if (version := get_record(db, source.record))
         and (parsed := parse_stored_text(db, files, version.record))
         and parsed.text
     ]
@@ -457,7 +462,7 @@ def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[
 
 def _newest_own_version(db: sqlite3.Connection, item: Cid, me: AuthorId) -> StoredRecord | None:
     """Find the newest version of an item that the user wrote."""
-    own_versions = [version for version in versions(db, item) if version.record.author == me]
+    own_versions = [version for version in stored_versions(db, item) if version.record.author == me]
     return next(
         (version for version in own_versions if version.head), own_versions[0] if own_versions else None
     )
@@ -476,17 +481,17 @@ def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRec
 
 def _plan_retraction(db: sqlite3.Connection, stored: StoredRecord) -> RetractionTarget:
     if stored.record.kind in ABOUT_KINDS:
-        name = name_of(stored.record)
+        name = first_version_id(stored.record)
         title = stored.record.body.text if isinstance(stored.record.body, Comment) else stored.record.kind
         return RetractionTarget(
             name,
             title,
             stored.record.audience,
-            len(remarks_named(db, name, stored.record.author)),
+            len(find_remark_versions(db, name, stored.record.author)),
             count_losses(db, [stored.record]),
         )
     title = stored.record.body.title if isinstance(stored.record.body, Item) else ""
-    item, item_versions = stored.record.item_id, versions(db, stored.record.item_id)
+    item, item_versions = stored.record.item_id, stored_versions(db, stored.record.item_id)
     # On a page of somebody else it is the user's own versions that are taken back.
     authors = {version.record.id: version.record.author for version in item_versions}
     is_owner = authors.get(item) == stored.record.author

@@ -69,9 +69,9 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.lookup import StoredRecord, notices_before
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
+from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version, state_of
 
 _TOO_MANY_ERASED_WARNING = (
@@ -312,7 +312,7 @@ class DeletionService:
             if (plan := plan_whole(db, stored)) is None:
                 to_retract.append(stored)
                 return
-            ref = cid_text(state.item if record.is_item else name_of(record))
+            ref = cid_text(state.item if record.is_item else first_version_id(record))
             title = record.body.text if isinstance(record.body, Comment) else state.text_merge.title
             deletions[ref] = _ErasureTarget(ref, title, plan, partial(plan_whole, stored=stored))
 
@@ -358,7 +358,7 @@ class DeletionService:
             remark = None if stored.record.is_item else [stored.record]
             warnings += warn_of_lost_notes(db, view, stored.record.item_id, remark)
         for item in (*erased, *retracted_items):
-            for notice in notices_before(db, item):
+            for notice in earlier_notices(db, item):
                 state = state_of(db, notice.record.item_id)
                 needs_no_admin = may_delete_alone(db, view, notice)
                 warning = _OLD_VERSIONS_WARNING.format(cid_text(state.item))
@@ -427,7 +427,7 @@ def _collect_deletions(files: Iterable[_FilePlan]) -> list[Deletion]:
 
 
 def _find_successor(db: sqlite3.Connection, result: RetractedItem) -> str | None:
-    successor = new_item_of(db, parse_cid(result.id)) if result.act == RETRACTED else None
+    successor = replacement_of(db, parse_cid(result.id)) if result.act == RETRACTED else None
     return None if successor is None else cid_text(successor)
 
 

@@ -29,10 +29,10 @@ from pknd.library.deleting.typed_text import list_draft_texts
 from pknd.library.deleting.words import WordMatcher
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.drafts import draft_rows, read_tree
-from pknd.storage.store.private_drafts import clean_private_draft, private_drafts
+from pknd.storage.store.drafts import draft_rows, read_step_tree
+from pknd.storage.store.private_drafts import erase_words_in_draft, private_drafts
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.rows import parts
+from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.store import Store
 
 _BATCH_SIZE = 50
@@ -97,7 +97,7 @@ class WordSearch:
         items = await store.read(
             lambda db: [item for circle in self._searched_circles for item in circle_items(db, circle)]
         )
-        for number, batch in enumerate(parts(items, _BATCH_SIZE)):
+        for number, batch in enumerate(slice_into_batches(items, _BATCH_SIZE)):
             yield Progress(
                 number * _BATCH_SIZE, len(items), "searching again" if self._is_verification else "searching"
             )
@@ -120,7 +120,7 @@ class WordSearch:
 
     def clean_drafts(self, db: sqlite3.Connection) -> None:
         for name in self.drafts:
-            clean_private_draft(db, name, partial(self._words.erase_from, media_type=MARKDOWN))
+            erase_words_in_draft(db, name, partial(self._words.erase_from, media_type=MARKDOWN))
 
     @property
     def leftovers(self) -> tuple[WordsLeft, ...]:
@@ -181,14 +181,14 @@ class WordSearch:
             if circle is None or circle not in self._searched_circles:
                 continue
             texts = (
-                draft.present.full_text,
+                draft.content.full_text,
                 draft.fields.get("message"),
                 base.content.full_text if base and base.content else None,
             )
             finding = search_texts(self._words, [("draft", text) for text in texts])
             ref, title = (
                 cid_text(base.item) if base else "",
-                f"{self._words.erase_from(draft.present.title) or 'Untitled'} (draft)",
+                f"{self._words.erase_from(draft.content.title) or 'Untitled'} (draft)",
             )
             if self._decide_erasure(ref, title, circle, finding, can_erase=True):
                 note, label = (
@@ -208,12 +208,12 @@ class WordSearch:
     def _search_legacy_drafts(self, db: sqlite3.Connection) -> None:
         """Name the drafts of release 0.4 with the words. Only an editor can turn their steps into text."""
         cleaned_refs = {draft.id for draft in self.drafts.values()}
-        for row in (candidate for candidate in draft_rows(db) if candidate.drops is not None):
+        for row in (candidate for candidate in draft_rows(db) if candidate.survived_drops is not None):
             state, ref = state_of(db, row.item), cid_text(row.item)
             if (
                 state.circle in self._searched_circles
                 and ref not in cleaned_refs
-                and (tree := read_tree(db, row.number))
+                and (tree := read_step_tree(db, row.number))
             ):
                 finding = search_texts(self._words, [("draft", text) for text in list_draft_texts(tree)])
                 title = f"{self._words.erase_from(state.text_merge.title)} (draft)"

@@ -17,7 +17,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.drafts import DraftRow
-from pknd.storage.store.private_drafts import Cause, PrivateDraft, draft_files, private_drafts
+from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, draft_files, private_drafts
 
 TREE_ID_PREFIX = "steps-"
 """The beginning of the id of a draft that is stored only as a tree of steps."""
@@ -31,7 +31,7 @@ def diff_from_published(before: str, after: str) -> str:
 
 
 def describe_draft(db: sqlite3.Connection, draft: PrivateDraft, page: Page | None, view: PeopleView) -> Draft:
-    start, present = (draft.base and draft.base.content) or DraftContent(), draft.present
+    start, present = (draft.base and draft.base.content) or DraftContent(), draft.content
     writers = draft_point_of(draft).other_writers(view.me, page.published_clock if page else {})
     return Draft(
         draft.id,
@@ -52,13 +52,13 @@ def describe_draft(db: sqlite3.Connection, draft: PrivateDraft, page: Page | Non
 def unsaved_trees(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
     """List the trees of which no tab has saved a text, such as those of release 0.4."""
     tabs = {tab for draft in private_drafts(db, page.state.item) for tab in draft_point_of(draft).clock}
-    return [row for row in trees_to_keep(db, page) if tabs.isdisjoint(row.own)]
+    return [row for row in trees_to_keep(db, page) if tabs.isdisjoint(row.own_clock)]
 
 
 def describe_tree(row: DraftRow, page: Page, view: PeopleView) -> Draft:
     title, audience = page.state.text_merge.title, _page_audience_label(page, view)
     return Draft(
-        f"{TREE_ID_PREFIX}{row.number}", cid_text(row.item), title, audience, row.time, Cause.TYPED.value
+        f"{TREE_ID_PREFIX}{row.number}", cid_text(row.item), title, audience, row.time, DraftCause.TYPED.value
     )
 
 

@@ -20,19 +20,19 @@ from pknd.library.live.stored import load_drafts
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.private_drafts import (
-    Base,
-    Cause,
+    DraftBase,
+    DraftCause,
     PrivateDraft,
     draft_files,
     move_draft_files,
     private_draft,
     put_private_draft,
 )
-from pknd.storage.store.records.audience_changes import later_items
-from pknd.storage.store.records.kept_copies import first_copy, note_copy
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.audience_changes import successor_items
+from pknd.storage.store.records.kept_copies import canonical_copy, register_copy
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.states import state_of
 
 
@@ -54,7 +54,7 @@ async def save_words_as_note(
 
     def finish(db: sqlite3.Connection) -> None:
         for signed_note in signed_notes:
-            note_copy(
+            register_copy(
                 db,
                 signed_note.record.id,
                 signed_note.draft.fields.handle or b"",
@@ -63,7 +63,7 @@ async def save_words_as_note(
                 has_moved,
             )
         delete_draft(db)
-        erasure_needed(db)
+        schedule_erasure(db)
 
     await publisher.commit(signed_notes, in_transaction=finish)
     log.event("draft.erased", item=cid_text(item))
@@ -75,8 +75,8 @@ def _find_deletion(
 ) -> tuple[Record | None, str | None, bool]:
     """Find the deleting record, the surviving title, and whether the user meant her draft to go."""
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
-    deletion = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
-    states = [state_of(db, candidate) for candidate in (*later_items(db, item), item)]
+    deletion = next((decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
+    states = [state_of(db, candidate) for candidate in (*successor_items(db, item), item)]
     title = next((state.text_merge.title for state in states if state.heads and not state.ended), None)
     # An admin who erases a whole page here means its draft too.
     is_intended = (
@@ -85,7 +85,7 @@ def _find_deletion(
     return deletion, title, is_intended
 
 
-def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -> DraftContent | None:
+def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: DraftBase) -> DraftContent | None:
     """Find the text that a draft began with. Release 0.4 kept it only in the tree of a shared draft."""
     if base.content is not None:
         return base.content
@@ -94,7 +94,7 @@ def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -
             return DraftContent(start.title, tuple(start.tags), start.text)
     # The typing up to this text is kept from its steps.
     since = read_live_state(draft).get("since")
-    return replace(draft.present, text=since) if isinstance(since, str) else None
+    return replace(draft.content, text=since) if isinstance(since, str) else None
 
 
 def leftover_draft_id(draft: PrivateDraft) -> str:
@@ -113,7 +113,9 @@ def save_leftover_draft(
         return
     leftover_id = leftover_draft_id(draft)
     present, cause = (
-        (draft.present, Cause.MIXED) if is_mixed else (DraftContent("Files of a draft"), Cause.FILES)
+        (draft.content, DraftCause.MIXED)
+        if is_mixed
+        else (DraftContent("Files of a draft"), DraftCause.FILES)
     )
     if (existing := private_draft(db, leftover_id)) is None or not existing.stamp:
         leftover = PrivateDraft(
@@ -130,7 +132,7 @@ def _plan_note(
     if is_intended or not passages:
         return None, None, deletion
     note = draft_typing_copy(item, title, passages)
-    return note, first_copy(db, note.fields.handle or b"", note.parsed.title), deletion
+    return note, canonical_copy(db, note.fields.handle or b"", note.parsed.title), deletion
 
 
 def recover_unsaved_typing(
@@ -139,7 +141,7 @@ def recover_unsaved_typing(
     """Read from the steps of stored trees the user's typing that no tab has saved as text."""
     me, item = env.keys.author, page.state.item
     remaining = "\n".join(
-        remaining_text(db, env.store.files, item_id) for item_id in (*later_items(db, item), item)
+        remaining_text(db, env.store.files, item_id) for item_id in (*successor_items(db, item), item)
     )
     passages: list[str] = []
     for draft in (candidate for candidate in load_drafts(db, item) if candidate.number in numbers):

@@ -26,8 +26,8 @@ from pknd.library.versions.item_text import (
 )
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.private_drafts import Base, Cause, PrivateDraft, base_text, read_base
-from pknd.storage.store.records.audience_changes import later_items
+from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
+from pknd.storage.store.records.audience_changes import successor_items
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import shown_level
@@ -52,7 +52,7 @@ class DraftRebaser:
         self._db, self._files, self._me = db, files, me
         self.page = read_page(db, files, item, me)
 
-    def find_base(self, draft: PrivateDraft, base: Base, versions: tuple[Cid, ...]) -> Base:
+    def find_base(self, draft: PrivateDraft, base: DraftBase, versions: tuple[Cid, ...]) -> DraftBase:
         """Find the start of a form that names `versions`. `base` is the last one that its tab was told."""
         page, point = self.page, draft_point_of(draft)
         is_current = set(versions) == set(page.state.text_merge.merged)
@@ -72,9 +72,9 @@ class DraftRebaser:
         ):
             return base
         level = page.level if is_current or base.content is None else base.level
-        return Base(base.item, versions, level, self._to_content(text))
+        return DraftBase(base.item, versions, level, self._to_content(text))
 
-    def rebase(self, draft: PrivateDraft, base: Base) -> tuple[PrivateDraft, RebaseStatus]:
+    def rebase(self, draft: PrivateDraft, base: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
         page, state, level = self.page, self.page.state, self.page.level
         if (origin := copied_from(draft)) is not None and not load_versions(self._db, origin.versions):
             # It would bring back an earlier version that is erased by now. Only the typing is carried over.
@@ -83,7 +83,7 @@ class DraftRebaser:
         if page.is_gone:
             if (successor := self._find_successor()) is None:
                 return draft, RebaseStatus.WAITS if page.awaits_text else RebaseStatus.ENDED
-            state, cause = state_of(self._db, successor), Cause.MOVED
+            state, cause = state_of(self._db, successor), DraftCause.MOVED
             level = shown_level(self._db, state)
         elif state.level > level:
             # An edit of the stand-in would be late.
@@ -92,7 +92,7 @@ class DraftRebaser:
             if page.awaits_text:
                 return draft, RebaseStatus.WAITS
             began_from_stand_in = any(set(drop.over) & set(base.versions) for drop in self._word_drops())
-            cause = Cause.ERASED if level > base.level or began_from_stand_in else Cause.DROPPED
+            cause = DraftCause.ERASED if level > base.level or began_from_stand_in else DraftCause.DROPPED
         else:
             return self._remove_published_edits(draft, replace(base, level=level)), RebaseStatus.STANDS
         if (current := read_merged_text(self._db, self._files, state.text_merge)) is None:
@@ -102,27 +102,27 @@ class DraftRebaser:
             shared = self._merge_onto_current(
                 draft,
                 base.content,
-                replace(draft.present, text=since),
+                replace(draft.content, text=since),
                 current,
                 level_has_risen=level_has_risen,
             )
             draft = with_live_state(draft, since=shared.text)
         # The writer has yet to hear of new readers, or that her version was late.
-        keeps_cause = cause is not Cause.MOVED and draft.cause in (Cause.MOVED, Cause.LATE)
+        keeps_cause = cause is not DraftCause.MOVED and draft.cause in (DraftCause.MOVED, DraftCause.LATE)
         merged = replace(
             with_live_state(draft, gone=True),
-            base=Base(state.item, current.ids, level, self._to_content(current)),
-            present=self._merge_onto_current(
-                draft, base.content, draft.present, current, level_has_risen=level_has_risen
+            base=DraftBase(state.item, current.ids, level, self._to_content(current)),
+            content=self._merge_onto_current(
+                draft, base.content, draft.content, current, level_has_risen=level_has_risen
             ),
             cause=draft.cause if keeps_cause else cause,
-            late=() if cause is Cause.MOVED else draft.late,
+            late_versions=() if cause is DraftCause.MOVED else draft.late_versions,
         )
         return merged, RebaseStatus.MERGED
 
-    def rebase_copy(self, draft: PrivateDraft, origin: Base) -> tuple[PrivateDraft, RebaseStatus]:
+    def rebase_copy(self, draft: PrivateDraft, origin: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
         """Take out of a new text what it has copied from the page, and what is erased or restricted there."""
-        state, present, start = self.page.state, draft.present, origin.content or DraftContent()
+        state, present, start = self.page.state, draft.content, origin.content or DraftContent()
         is_affected = self.page.is_gone or state.max_level > min(origin.level, self.page.level)
         if is_affected and self.page.awaits_text:
             return draft, RebaseStatus.WAITS
@@ -141,20 +141,20 @@ class DraftRebaser:
             current := read_merged_text(self._db, self._files, state.text_merge)
         ):
             survivor = self._to_content(current)
-            fields = {"origin": base_text(Base(state.item, current.ids, self.page.level, survivor))}
+            fields = {"origin": encode_base(DraftBase(state.item, current.ids, self.page.level, survivor))}
             present = present.cleaned(make_eraser(start, present, survivor, has_new_erasure=True))
         else:
             return draft, RebaseStatus.STANDS
         return replace(
-            draft, present=present, cause=Cause.ORIGIN, fields={**draft.fields, **fields}
+            draft, content=present, cause=DraftCause.ORIGIN, fields={**draft.fields, **fields}
         ), RebaseStatus.MERGED
 
     def is_redundant(self, draft: PrivateDraft) -> bool:
         """Tell whether a draft's text has nothing that the user could still publish."""
         start, point = draft.base.content if draft.base else None, draft_point_of(draft)
-        if start is not None and is_same_content(start, draft.present):
+        if start is not None and is_same_content(start, draft.content):
             return True
-        comments = set(comments_in(draft.present.text)) - set(comments_in(start.text if start else ""))
+        comments = set(comments_in(draft.content.text)) - set(comments_in(start.text if start else ""))
         if not (point.is_ahead or comments) and clock_covers(
             self.page.published_clock, point.own_clock(self._me)
         ):
@@ -163,9 +163,9 @@ class DraftRebaser:
         if draft.base is None or draft.base.versions == wording.merged:
             return False
         current = read_merged_text(self._db, self._files, wording)
-        return current is not None and is_same_content(self._to_content(current), draft.present)
+        return current is not None and is_same_content(self._to_content(current), draft.content)
 
-    def _is_outdated(self, base: Base) -> bool:
+    def _is_outdated(self, base: DraftBase) -> bool:
         state = self.page.state
         if not self.page.is_gone and set(base.versions) == set(state.text_merge.merged):
             return False
@@ -174,42 +174,44 @@ class DraftRebaser:
         is_missing &= base.content is None or state.circle is not None
         return is_missing or self.page.level > base.level or self.page.has_erased(base.versions)
 
-    def _had_erased_words(self, base: Base) -> bool:
+    def _had_erased_words(self, base: DraftBase) -> bool:
         """Ask the drops, since a page that has moved has no level."""
         return any(set(drop.record.replaces) & set(base.versions) for drop in self._word_drops())
 
     def _word_drops(self) -> list[Drop]:
         return [drop for drop in drops_of(self._db, self.page.state.item, by_admins=True) if drop.cleaned]
 
-    def _was_copied(self, draft: PrivateDraft, base: Base) -> bool:
+    def _was_copied(self, draft: PrivateDraft, base: DraftBase) -> bool:
         """Tell whether an admin copied a late edit's lines and erased it. That raises no level."""
-        if base.content is None or len(load_versions(self._db, draft.late)) == len(draft.late):
+        if base.content is None or len(load_versions(self._db, draft.late_versions)) == len(
+            draft.late_versions
+        ):
             return False
-        added_lines = set(draft.present.text.splitlines()) - set(base.content.text.splitlines())
+        added_lines = set(draft.content.text.splitlines()) - set(base.content.text.splitlines())
         current = read_merged_text(self._db, self._files, self.page.state.text_merge)
         return current is not None and not added_lines.isdisjoint(self._to_content(current).text.splitlines())
 
-    def _remove_published_edits(self, draft: PrivateDraft, base: Base) -> PrivateDraft:
+    def _remove_published_edits(self, draft: PrivateDraft, base: DraftBase) -> PrivateDraft:
         """Keep only the typing beside the batches, once versions have these. Or lines would double."""
         point, state = draft_point_of(draft), self.page.state
-        since = point.shared_text if point.is_ahead else draft.present.text
+        since = point.shared_text if point.is_ahead else draft.content.text
         is_published = bool(point.clock) and clock_covers(self.page.published_clock, point.clock)
         is_published = is_published and not shows_older_text(self._db, state, self.page.draft_fields)
         current = read_merged_text(self._db, self._files, state.text_merge) if is_published else None
         if current is None or since is None or base.content is None:
             return replace(draft, base=base)
-        start = replace(base.content if point.is_ahead else draft.present, text=since)
+        start = replace(base.content if point.is_ahead else draft.content, text=since)
         return replace(
             draft,
-            base=Base(state.item, current.ids, self.page.level, self._to_content(current)),
-            present=self._merge_onto_current(draft, start, draft.present, current, level_has_risen=False),
+            base=DraftBase(state.item, current.ids, self.page.level, self._to_content(current)),
+            content=self._merge_onto_current(draft, start, draft.content, current, level_has_risen=False),
             fields={**draft.fields, "live": ""},
         )
 
     def _find_successor(self) -> Cid | None:
         item = self.page.state.item
         for _ in range(_MAX_MOVES):
-            if not (successors := later_items(self._db, item)):
+            if not (successors := successor_items(self._db, item)):
                 break
             if not state_of(self._db, item := successors[0]).ended:
                 return item
@@ -247,7 +249,7 @@ class DraftRebaser:
             strip_comments(present),
             strip_comments(DraftContent(current.title, current.tags, current.text)),
         )
-        late_bodies = [body_of(version.record) for version in load_versions(self._db, draft.late)]
+        late_bodies = [body_of(version.record) for version in load_versions(self._db, draft.late_versions)]
         is_shared = draft_point_of(draft).has_cowriters or any(body.writers for body in late_bodies)
         merged = merge_draft(*texts, has_new_erasure=level_has_risen, is_shared=is_shared)
         clean = make_eraser(*texts, has_new_erasure=level_has_risen, is_shared=is_shared)
@@ -256,9 +258,9 @@ class DraftRebaser:
         )
 
 
-def copied_from(draft: PrivateDraft) -> Base | None:
+def copied_from(draft: PrivateDraft) -> DraftBase | None:
     with suppress(ValueError, RecursionError):
-        return read_base(draft.fields.get("origin", ""))
+        return decode_base(draft.fields.get("origin", ""))
     return None
 
 

@@ -34,9 +34,9 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.storage.environment import Environment
 from pknd.storage.store import private_drafts as stored
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import delete_drafts, draft_rows, note_published
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.private_drafts import Base, Cause, DraftFile, PrivateDraft
+from pknd.storage.store.drafts import delete_drafts, draft_rows, mark_batches_published
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.private_drafts import DraftBase, DraftCause, DraftFile, PrivateDraft
 from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
@@ -62,7 +62,7 @@ class RebasedDraft:
     draft: PrivateDraft
     status: RebaseStatus = RebaseStatus.STANDS
     is_redundant: bool = False
-    original_base: Base | None = None
+    original_base: DraftBase | None = None
     page: Page | None = None
 
 
@@ -75,7 +75,7 @@ class Drafts:
         """The items with unpublished changes. Each view of a page asks, so they are kept in memory."""
         self._gone_since: dict[Cid, int] = {}
 
-    async def build_base(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> Base:
+    async def build_base(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> DraftBase:
         """Describe the text that an editor opens."""
 
         def read_level(db: sqlite3.Connection) -> int:
@@ -85,7 +85,7 @@ class Drafts:
             # A stand-in that has outlasted the drop lacks the erased words.
             return state.level if is_level_proven(db, state) else shown_level(db, state)
 
-        return Base(item, versions, await self._env.store.read(read_level), content)
+        return DraftBase(item, versions, await self._env.store.read(read_level), content)
 
     async def rebase_form(self, form: DraftForm) -> RebasedDraft:
         """Bring a form's draft up to its page, and store nothing."""
@@ -99,7 +99,7 @@ class Drafts:
             results[:] = [await self.rebase_form(form)]
             return results[0].status is not RebaseStatus.WAITS
 
-        await self._env.store.changes.until(
+        await self._env.store.changes.wait_until(
             has_arrived, Topic.COMMITS, seconds=SUCCESSOR_WAIT_SECONDS + 1, gather=0.2
         )
         return results[0]
@@ -108,15 +108,15 @@ class Drafts:
         draft, is_cleaned = _add_legacy_clock(db, form.draft), False
         if (saved := stored.private_draft(db, draft.id)) is not None:
             tab, saving_tab = draft.stamp.partition(".")[0], saved.stamp.partition(".")[0]
-            if is_cleaned := saving_tab == Cause.CLEANED and saved.stamp != form.opened_stamp:
+            if is_cleaned := saving_tab == DraftCause.CLEANED and saved.stamp != form.opened_stamp:
                 present = erase_as_in_saved(
-                    draft.base.content if draft.base else None, draft.present, saved.present
+                    draft.base.content if draft.base else None, draft.content, saved.content
                 )
                 draft = replace(
-                    draft, present=present, fields={**draft.fields, "live": ""}, stamp=saved.stamp
+                    draft, content=present, fields={**draft.fields, "live": ""}, stamp=saved.stamp
                 )
             if is_cleaned or saving_tab == tab or saved.stamp == form.opened_stamp:
-                draft = replace(draft, cause=saved.cause, late=saved.late)
+                draft = replace(draft, cause=saved.cause, late_versions=saved.late_versions)
             else:
                 # Another tab has gone on with this draft, so both texts are kept.
                 draft = replace(draft, id=tab)
@@ -135,7 +135,7 @@ class Drafts:
             if (origin := copied_from(draft)) is not None:
                 origin_rebaser = DraftRebaser(db, self._env.store.files, origin.item, self._env.keys.author)
                 draft, status = origin_rebaser.rebase_copy(draft, origin)
-            return RebasedDraft(draft, status, is_redundant=not draft.present.full_text.strip())
+            return RebasedDraft(draft, status, is_redundant=not draft.content.full_text.strip())
         rebaser = DraftRebaser(db, self._env.store.files, base.item, self._env.keys.author)
         start, page = rebaser.find_base(draft, base, versions or base.versions), rebaser.page
         draft, status = rebaser.rebase(replace(draft, base=start), start)
@@ -167,7 +167,7 @@ class Drafts:
             draft, old = rebased.draft, stored.private_draft(db, rebased.draft.id)
             if old is None or not _is_superseded(draft.stamp, old.stamp):
                 self.store_draft(db, rebased)
-                stored.keep_draft_files(db, draft.id, file_names)
+                stored.retain_draft_files(db, draft.id, file_names)
                 for file, data in (new_files or {}).items():
                     stored.put_draft_file(db, draft.id, file.name, data, is_chosen=file.is_chosen)
 
@@ -176,7 +176,7 @@ class Drafts:
             if rebased.status is not RebaseStatus.ENDED:
                 await self._env.store.write(write)
             if rebased.is_redundant and not file_names:
-                self._env.store.changes.tell(Topic.DRAFTS)
+                self._env.store.changes.notify(Topic.DRAFTS)
             elif rebased.draft.base is not None:
                 self.drafted_items.add(cid_text(rebased.draft.base.item))
         return rebased
@@ -185,20 +185,20 @@ class Drafts:
         stored.put_private_draft(db, rebased.draft)
         if rebased.status is RebaseStatus.MERGED:
             self._release_trees(db, rebased)
-            erasure_needed(db)
+            schedule_erasure(db)
 
     def _release_trees(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
         """Let the trees go that have no batch of the user beyond a draft's."""
         if rebased.original_base is not None:
-            note_published(
+            mark_batches_published(
                 db, rebased.original_base.item, draft_point_of(rebased.draft).own_clock(self._env.keys.author)
             )
 
     def _delete(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
         self._release_trees(db, rebased)
         stored.delete_private_draft(db, rebased.draft.id)
-        if rebased.draft.cause is Cause.MIXED:
-            erasure_needed(db)
+        if rebased.draft.cause is DraftCause.MIXED:
+            schedule_erasure(db)
 
     async def delete(self, rebased: RebasedDraft) -> None:
         """Delete a draft that was published or discarded, and take back the late versions behind it."""
@@ -207,9 +207,9 @@ class Drafts:
 
     async def delete_while_locked(self, rebased: RebasedDraft) -> None:
         draft = rebased.draft
-        if draft.late and draft.base is not None:
+        if draft.late_versions and draft.base is not None:
             await retry_on_conflict(
-                partial(self._items.erasing.withdraw_late_versions, draft.base.item, draft.late)
+                partial(self._items.erasing.withdraw_late_versions, draft.base.item, draft.late_versions)
             )
         await self._env.store.write(partial(self._delete, rebased=rebased))
         if draft.base is not None:
@@ -227,7 +227,7 @@ class Drafts:
         start = await self._env.store.read(lambda db: find_base_content(db, draft, base) if base else None)
         passages: list[str] = []
         if start is not None and not rebased.is_redundant:
-            passages = await asyncio.to_thread(find_added_passages, start, draft.present)
+            passages = await asyncio.to_thread(find_added_passages, start, draft.content)
 
         def delete(db: sqlite3.Connection) -> None:
             save_leftover_draft(
@@ -264,10 +264,10 @@ class Drafts:
             number = int(name.removeprefix(TREE_ID_PREFIX))
             for row in await store.read(draft_rows):
                 if row.number == number:
-                    await self._live.colleagues.record_discarded(row.item, row.own)
+                    await self._live.colleagues.record_discarded(row.item, row.own_clock)
             await store.write(lambda db: delete_drafts(db, [number]))
             self.drafted_items.discard(description.item or "")
-            store.changes.tell(Topic.DRAFTS)
+            store.changes.notify(Topic.DRAFTS)
         elif form is None and self._live.has_open_edits(draft_point_of(rebased.draft).clock):
             raise DomainError(ErrorCode.CONFLICT, "this draft is open in an editor", "discard it there")
         else:
@@ -361,7 +361,7 @@ def _prepare_for_resuming(db: sqlite3.Connection, draft: PrivateDraft) -> Privat
     """Tell the editor whether the draft's steps are still there."""
     point, rows = draft_point_of(draft), draft_rows(db, draft.base.item) if draft.base else []
     if not point.is_ahead:
-        draft = with_live_state(draft, since=draft.present.text)
+        draft = with_live_state(draft, since=draft.content.text)
     return (
         draft
         if any(point.clock.keys() & row.clock.keys() for row in rows)

@@ -29,7 +29,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store import private_drafts as stored
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import DraftRow, delete_drafts, draft_rows, note_published
+from pknd.storage.store.drafts import DraftRow, delete_drafts, draft_rows, mark_batches_published
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.links import linking_items
 
@@ -59,7 +59,7 @@ class DraftSweeper:
             for draft_id in (draft_ids := await store.read(stored.draft_ids)):
                 async with self._drafts.lock:
                     await self._sweep_draft(draft_id)
-            for item in (items := await store.read(stored.drafted_items)):
+            for item in (items := await store.read(stored.items_with_drafts)):
                 async with self._live.rooms_lock, self._drafts.lock:
                     await self._sweep_trees(item)
                     await self._drafts.update_drafted_items(item)
@@ -122,15 +122,15 @@ class DraftSweeper:
 
         page, rows, needed_rows, has_waiting_text = await store.read(read)
         published = page.published_clock
-        if any(row.published.get(tab, 0) < published.get(tab, 0) for row in rows for tab in row.clock):
-            await store.write(partial(note_published, item=item, clock=published))
+        if any(row.published_clock.get(tab, 0) < published.get(tab, 0) for row in rows for tab in row.clock):
+            await store.write(partial(mark_batches_published, item=item, clock=published))
         for row in rows:
             is_erased = page.has_erased(row.versions, row.number)
             if not is_erased and (row in needed_rows or self._live.is_open(item)):
                 continue
             # An erased version may have had its batches.
             may_have_erased_text = is_erased or (
-                bool(page.erased) and not clock_covers(published, row.published)
+                bool(page.erased) and not clock_covers(published, row.published_clock)
             )
             delete_at = row.time + (_SAVE_GRACE_MS if may_have_erased_text else _TREE_GRACE_MS)
             delete = partial(delete_drafts, numbers=[row.number])
@@ -191,7 +191,7 @@ class DraftSweeper:
             if any(row.time + _SAVE_GRACE_MS > self._env.now() for row in draft_rows(db, item)):
                 self._retry_delays.append(_SAVE_GRACE_MS / 1000)
                 return used
-            texts = "\n".join(draft.present.text for draft in stored.private_drafts(db))
+            texts = "\n".join(draft.content.text for draft in stored.private_drafts(db))
             return {file: False for file in files if cid_text(file) not in texts} | used
 
         for file, is_used in (await self._env.store.read(read)).items():
@@ -208,14 +208,14 @@ class DraftSweeper:
 
 def _is_saved_by_other_tab(db: sqlite3.Connection, draft: PrivateDraft) -> bool:
     """Tell whether another tab of the same shared draft has saved all of this one's text."""
-    point, comments = draft_point_of(draft), set(comments_in(draft.present.text))
-    if draft.base is None or point.is_ahead or not point.clock or draft.late:
+    point, comments = draft_point_of(draft), set(comments_in(draft.content.text))
+    if draft.base is None or point.is_ahead or not point.clock or draft.late_versions:
         return False
     others = (
         candidate for candidate in stored.private_drafts(db, draft.base.item) if candidate.id != draft.id
     )
     return any(
         clock_covers(draft_point_of(other).clock, point.clock)
-        and comments <= set(comments_in(other.present.text))
+        and comments <= set(comments_in(other.content.text))
         for other in others
     )

@@ -44,8 +44,8 @@ from pknd.social.people.future_records import future_items
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import StoredRecord, versions
+from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import current_version, state_of
 
@@ -183,7 +183,7 @@ class SuggestionDecider:
         # After a change of readers the suggestion applies to the new item, by its diff.
         suggestions, head = (
             suggestions_among(db, [comment]),
-            current_version(db, present_id(db, comment.record.item_id)),
+            current_version(db, current_item_id(db, comment.record.item_id)),
         )
         if not suggestions or head is None:
             step = NextStep(Step.SHOW_ITEM, {"item": cid_text(comment.record.item_id)})
@@ -205,7 +205,7 @@ class SuggestionDecider:
     ) -> ItemText:
         """Read the text as it was when a reader suggested an edit to it."""
         store = self._env.store
-        item_versions = await store.read(partial(versions, item=suggestion.record.item_id))
+        item_versions = await store.read(partial(stored_versions, item=suggestion.record.item_id))
         bases = [version for version in item_versions if version.record.id in suggestion.base]
         sent_edits = await store.read(
             partial(edits_sent_by, item=suggestion.record.item_id, author=suggestion.record.author)

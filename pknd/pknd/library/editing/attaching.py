@@ -54,7 +54,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import StoredRecord, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.sources.source_files import source_at
 
 _FETCH_SECONDS = 30.0
@@ -198,7 +198,7 @@ class AttachmentService:
 
         async def relink() -> None:
             await store.write(partial(relink_drafts, page=page, copies=copies))
-            store.changes.tell(Topic.DRAFTS)
+            store.changes.notify(Topic.DRAFTS)
 
         request = replace(request, path=None, text=link_to_copies(text, copies))
         return EditWithFiles(request, (*change.uploads, *uploads.values()), change.warnings, relink)
@@ -216,7 +216,7 @@ class AttachmentService:
         linked_names, embedded = await asyncio.to_thread(
             lambda: (linked_file_names(text), embedded_names(text))
         )
-        stored_suggestion = await self._store.read(partial(get, cid=suggestion.id))
+        stored_suggestion = await self._store.read(partial(get_record, cid=suggestion.id))
         is_fresh = (
             stored_suggestion is not None
             and abs(self._now() - stored_suggestion.received) < _LATE_FILES_WAIT_MS
@@ -230,7 +230,7 @@ class AttachmentService:
                 or (cid := item_id_in_link(name)) is None
             ):
                 continue
-            if (stored := await self._store.read(partial(get, cid=cid))) is not None:
+            if (stored := await self._store.read(partial(get_record, cid=cid))) is not None:
                 file = stored.record
                 if (file.author, file.audience) == (
                     suggestion.author,
@@ -273,7 +273,7 @@ class AttachmentService:
             [current],
             (
                 merge_version_texts(db, files, [old_version])
-                for old_version in versions(db, version.record.item_id)
+                for old_version in stored_versions(db, version.record.item_id)
             ),
         )
         return {
@@ -286,7 +286,9 @@ class AttachmentService:
         """Find the attachment that an earlier edit made from this file, if the file is unchanged."""
         status, me = path.stat(), self._publisher.people.me
         changed_at = max(status.st_mtime, status.st_ctime) * 1000
-        for file in (stored.record for cid in linked_ids(db, version.record) if (stored := get(db, cid))):
+        for file in (
+            stored.record for cid in linked_ids(db, version.record) if (stored := get_record(db, cid))
+        ):
             name = file.body.name if isinstance(file.body, Item) else None
             if (file.author, name, _payload_size(file)) == (me, path.name, size) and changed_at < file.time:
                 return cid_text(file.id)

@@ -38,8 +38,8 @@ from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import StoredRecord, get, versions
+from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import DEVICE
 from pknd.storage.store.social.people import devices_of
@@ -69,8 +69,8 @@ def load_content(store: Store, version: StoredRecord, people: PeopleView) -> Par
     """Load an item's title, tags and text from the store, ready to be published again. Blocking."""
     # Binary content is not loaded. Concurrent edits of a text are merged in.
     item, request = require_item_body(version), EditRequest()
-    if merged := store.read_now(lambda db: merged_text(db, store.files, version)):
-        text = store.read_now(lambda db: merged.with_hidden_comments(db, store.files, people.me))
+    if merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
+        text = store.read_blocking(lambda db: merged.with_hidden_comments(db, store.files, people.me))
         request = EditRequest(text=text, title=merged.title, tags=merged.tags)
     try:
         return replace(
@@ -88,14 +88,14 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
     Raises DomainError if the content is not on this machine, or too large to copy.
     """
     old_item, parsed = version.record.item_id, load_content(store, version, people)
-    if store.read_now(lambda db: _awaits_saved_article(db, version, people)):
+    if store.read_blocking(lambda db: _awaits_saved_article(db, version, people)):
         problem = f"the saved article of {parsed.title!r} is only on another computer of yours"
         raise DomainError(ErrorCode.UNREACHABLE, problem, "do this there, or update pkn there first")
     try:
         parsed = _load_binary_content(store, version, parsed)
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
         raise _missing_content_error(require_item_body(version)) from error
-    return store.read_now(
+    return store.read_blocking(
         lambda db: UnsignedVersion(
             parsed,
             audience,
@@ -110,7 +110,7 @@ def _awaits_saved_article(db: sqlite3.Connection, version: StoredRecord, people:
     if not has_page(version.record) or saved_page(db, version.record):
         return False
     other_devices = set(devices_of(db, people.me)) - {DEVICE.get(db)}
-    return any(other.record.by in other_devices for other in versions(db, version.record.item_id))
+    return any(other.record.by in other_devices for other in stored_versions(db, version.record.item_id))
 
 
 def replace_item_ids(parsed: ParsedContent, new_ids: Mapping[Cid, Cid]) -> ParsedContent:
@@ -132,7 +132,7 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new_item)}).\n"
     kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
     parsed = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
-    replaces = order_replaced_ids(versions(db, record.item_id), [head.record.id for head in heads])
+    replaces = order_replaced_ids(stored_versions(db, record.item_id), [head.record.id for head in heads])
     draft = draft_next_version(state := state_of(db, record.item_id), record, parsed, replaces)
     return replace(draft, is_move_notice=True, preconditions=(same_heads(state),)).with_fields(
         links=(), derived_from=None
@@ -145,8 +145,8 @@ def draft_restoration(store: Store, notice: StoredRecord, people: PeopleView) ->
     `notice` is the item's current version, which only says "This has moved".
     """
     item = notice.record.item_id
-    state, before, item_versions = store.read_now(
-        lambda db: (state_of(db, item), find_previous_version(db, notice), versions(db, item))
+    state, before, item_versions = store.read_blocking(
+        lambda db: (state_of(db, item), find_previous_version(db, notice), stored_versions(db, item))
     )
     parsed, body = load_content(store, before, people), require_item_body(before)
     old_targets = unpack_targets(body.targets)
@@ -169,9 +169,9 @@ def _load_binary_content(store: Store, version: StoredRecord, parsed: ParsedCont
     if parsed.data is not None or (payload := require_item_body(version).payload) is None:
         return parsed
     if payload.size <= MAX_COPIED_BYTES:
-        return replace(parsed, data=store.read_now(lambda db: read_whole(db, store.files, payload)))
-    for source in store.read_now(partial(sources_of, item=version.record.item_id)):
-        source_version = store.read_now(partial(get, cid=source.record))
+        return replace(parsed, data=store.read_blocking(lambda db: read_payload(db, store.files, payload)))
+    for source in store.read_blocking(partial(sources_of, item=version.record.item_id)):
+        source_version = store.read_blocking(partial(get_record, cid=source.record))
         if (
             source_version is not None
             and require_item_body(source_version).payload == payload

@@ -55,7 +55,7 @@ from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import StoredRecord, backlinks, get
+from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -261,12 +261,14 @@ def _find_uploaded_pictures(
 
     The earlier versions are those that `draft` replaces. Pictures with equal names have equal content.
     """
-    earlier_versions = (stored.record for version_id in draft.replaces if (stored := get(db, version_id)))
+    earlier_versions = (
+        stored.record for version_id in draft.replaces if (stored := get_record(db, version_id))
+    )
     linked = (
         stored.record
         for version in earlier_versions
         for cid in linked_ids(db, version)
-        if (stored := get(db, cid))
+        if (stored := get_record(db, cid))
     )
     return {
         quote(name): picture.item_id
@@ -277,7 +279,7 @@ def _find_uploaded_pictures(
 
 def _find_converted_page(db: sqlite3.Connection, file: StoredRecord) -> Record | None:
     name = page_name(Path(safe_file_name(body_of(file.record).name or "")))
-    pages = (backlink.record for backlink in backlinks(db, file.record.item_id, most=100))
+    pages = (backlink.record for backlink in backlinks(db, file.record.item_id, limit=100))
     return next(
         (page for page in pages if body_of(page).name == name and page.audience == file.record.audience), None
     )

@@ -33,7 +33,7 @@ from pknd.library.sources.publish import parse_language
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
 
@@ -154,7 +154,7 @@ def _warn_of_overwriting(
     if request.shown or request.base or request.restore or (request.path is None and request.text is None):
         return ()
     item = version.record.item_id
-    if not (missed_changes := store.read_now(lambda db: versions_since_saved(db, item, view.me))):
+    if not (missed_changes := store.read_blocking(lambda db: versions_since_saved(db, item, view.me))):
         return ()
     names = view.listed({change.author for change in missed_changes}, " and ")
     warning = f"{names} changed it after you got it as a file, and your version replaces that change"
@@ -213,7 +213,9 @@ def _stored_text(store: Store, item: Item) -> str | None:
     if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
         return None
     try:
-        return store.read_now(lambda db: read_whole(db, files, payload)).decode("utf-8", errors="replace")
+        return store.read_blocking(lambda db: read_payload(db, files, payload)).decode(
+            "utf-8", errors="replace"
+        )
     except (LookupError, OriginalChanged, BadManifest, BadChunk):
         return None
 
@@ -226,10 +228,10 @@ def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me:
         return ParsedContent(
             ItemKind(version.record.kind), item.title, payload.type, size=payload.size, name=item.name
         )
-    data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
+    data = b"" if payload is None else store.read_blocking(lambda db: read_payload(db, files, payload))
     media_type = payload.type if payload is not None else "text/plain"
     published_text = data.decode("utf-8", errors="replace")
-    text = store.read_now(lambda db: restore_own_comments(db, files, version, published_text, me))
+    text = store.read_blocking(lambda db: restore_own_comments(db, files, version, published_text, me))
     data = data if text == published_text else text.encode()
     return ParsedContent(
         kind=ItemKind(version.record.kind),

@@ -16,7 +16,7 @@ from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, current_text, load_versions, merge_version_texts
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import StoredRecord, get, notices_before
+from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record
 from pknd.storage.store.records.states import state_of
 
 _MERGED_MESSAGE = "merged with edits that are not in the file"
@@ -29,7 +29,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
     files, me = env.store.files, env.keys.author
 
     def plan(db: sqlite3.Connection) -> UnsignedVersion | Notice | None:
-        file_version = get(db, version)
+        file_version = get_record(db, version)
         if (
             file_version is None
             or len((state := state_of(db, file_version.record.item_id)).readable_versions) < 2
@@ -72,8 +72,8 @@ def _merge_across_audience_change(
     That change gave the item a new id, and the merge base has the old id. Return None if no merge results.
     """
     # The item got other readers, and so a new id. The merge's base is a version under the old id.
-    earlier_items = {notice.record.item_id for notice in notices_before(db, file_version.record.item_id)}
-    base_version = next((get(db, cid) for cid in file_version.record.replaces), None)
+    earlier_items = {notice.record.item_id for notice in earlier_notices(db, file_version.record.item_id)}
+    base_version = next((get_record(db, cid) for cid in file_version.record.replaces), None)
     if (
         base_version is None
         or base_version.record.item_id not in earlier_items

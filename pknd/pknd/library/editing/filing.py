@@ -24,9 +24,9 @@ from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import setting_of
+from pknd.storage.store.records.folder_settings import folder_setting_of
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.rows import parts
+from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.store import Store
 
 _BATCH_SIZE = 100
@@ -104,7 +104,7 @@ async def place_items(
         ]
 
     done = 0
-    for batch in parts(list(placements), _BATCH_SIZE):
+    for batch in slice_into_batches(list(placements), _BATCH_SIZE):
         await publisher.commit_plan(partial(plan, items=batch))
         for unmoved_item in await store.read(partial(find_unmoved, items=batch)):
             yield unmoved_item
@@ -122,12 +122,12 @@ async def save_folder_settings(
     ) -> dict[tuple[str, str], UnsignedRecord]:
         drafts = {}
         for tree, path in keys:
-            current, new = setting_of(db, tree, path), folders[tree, path]
+            current, new = folder_setting_of(db, tree, path), folders[tree, path]
             title = None if new.title == current.title else new.title
             rank = None if new.rank == current.rank else new.rank
             if times := [
                 time
-                for setting, time in ((title, current.titled), (rank, current.ranked))
+                for setting, time in ((title, current.title_time), (rank, current.rank_time))
                 if setting is not None
             ]:
                 fields = placement_fields(Placement(folder=path, title=title, rank=rank))
@@ -137,7 +137,7 @@ async def save_folder_settings(
         return drafts
 
     warnings = []
-    for batch in parts(list(folders), _BATCH_SIZE):
+    for batch in slice_into_batches(list(folders), _BATCH_SIZE):
         if drafts := await store.read(partial(plan, keys=batch)):
             await publisher.commit(list(drafts.values()))
             for _, path in await store.read(partial(plan, keys=list(drafts))):

@@ -25,7 +25,7 @@ from pknd.library.versions.item_text import load_versions
 from pknd.network.sync.service import Sync
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.states import state_of
 
 TURN_SECONDS = 5.0
@@ -135,7 +135,12 @@ class JoinPublisher:
         ):
             return None
         # Equal texts, such as two joins, merge without their bases. So joins do not trigger more joins.
-        if len({read_text(db, self._env.store.files, head, most=SHOWN_TEXT_BYTES) for head in heads}) == 1:
+        if (
+            len(
+                {read_text(db, self._env.store.files, head, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads}
+            )
+            == 1
+        ):
             return None
         newest = next(head.record for head in heads if head.record.author == keys.author)
         return authors.index(keys.author) + (0 if newest.by == keys.device else len(authors))

@@ -34,9 +34,9 @@ from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import StoredRecord, time_of, versions
+from pknd.storage.store.records.lookup import StoredRecord, stored_versions, time_of
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import number_of, recent_history
+from pknd.storage.store.records.version_list import recent_history, version_number
 
 _MARKDOWN = "text/markdown"
 
@@ -97,7 +97,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
     if foreign or any(body_of(version.record).derived_from for version in candidates.values()):
         items = {item, *(version.record.item_id for version in foreign)}
         ancestry = Ancestry(
-            {version.record.id: _parents_of(version) for cid in items for version in versions(db, cid)}
+            {version.record.id: _parents_of(version) for cid in items for version in stored_versions(db, cid)}
         )
     for foreign_version in foreign:
         _check_related(target, foreign_version, ancestry)
@@ -118,7 +118,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
         target,
         own,
         tuple(version for version in merged if version.record.item_id != item),
-        {version.record.id: number_of(db, version.record) for version in own},
+        {version.record.id: version_number(db, version.record) for version in own},
         plan_in(
             ancestry, [version.record.id for version in merged], lambda cid: (time_of(db, cid) or 0, cid)
         ),

@@ -21,10 +21,10 @@ from pknd.library.publishing.typed_folders import checked_folder, checked_option
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of, split_path
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order, whole_tree
+from pknd.storage.store.records.trees import Child, FolderEntry, TreeReader, sort_children, whole_tree_reader
 
 
 @dataclass(slots=True)
@@ -97,7 +97,7 @@ class _MovePlanner:
 
     def move_folder(self, old: str) -> None:
         move, reader = self.move, self._reader_for_audience(self._audience)
-        if not reader.has(old):
+        if not reader.has_items_in(old):
             raise no_such_folder_error(old)
         parent, name = split_path(old)
         move.destination = new = self._destination or checked_folder(
@@ -107,7 +107,7 @@ class _MovePlanner:
             raise _bad_request("the top of a tree has no title and no position", "name a folder, such as hr/")
         if self._destination is None and new != old and _is_below(new, old):
             raise _bad_request("a folder cannot stand beside its own contents")
-        if new not in (old, TOP) and reader.has(new):
+        if new not in (old, TOP) and reader.has_items_in(new):
             if self._destination is None:
                 raise _bad_request(f'a folder "{new[1:]}" exists already', "rename one of them first")
             move.notes.append(f'the folder "{new[1:]}" existed already, and now has the contents of both')
@@ -156,8 +156,11 @@ class _MovePlanner:
         for tree, path in moved_folders:
             if (target := renamed(path)) == TOP:
                 continue
-            setting, target_setting = setting_of(self._db, tree, path), setting_of(self._db, tree, target)
-            if (tree, target) not in vacated and self._reader_for_tree(tree).has(target):
+            setting, target_setting = (
+                folder_setting_of(self._db, tree, path),
+                folder_setting_of(self._db, tree, target),
+            )
+            if (tree, target) not in vacated and self._reader_for_tree(tree).has_items_in(target):
                 move.set_folder(
                     tree,
                     target,
@@ -176,7 +179,7 @@ class _MovePlanner:
         """
         children, neighbour = reader.children(parent), self._neighbour
         front_page = next(
-            (child.key for child in children if isinstance(child, Entry) and child.is_front), None
+            (child.key for child in children if isinstance(child, FolderEntry) and child.is_front), None
         )
         if moved == front_page:
             raise _bad_request("the front page always comes first in its folder")
@@ -249,10 +252,10 @@ class _MovePlanner:
         other_keys = set(order) - {moved}
         others = [child for child in children if child.key in other_keys]
         if not isinstance(moved, str):
-            unranked = Entry(
+            unranked = FolderEntry(
                 moved, state_of(self._db, moved).text_merge.title, "", None, 0, self._view.me, None, False
             )
-            if [child.key for child in in_order([*others, unranked])] == order:
+            if [child.key for child in sort_children([*others, unranked])] == order:
                 self.move.items[moved] = Placement(path=parent)
                 return
         raise DomainError(
@@ -263,7 +266,9 @@ class _MovePlanner:
 
     def _warn_of_team_folders(self, path: str) -> None:
         """Warn that only the user's own folder changed, if a circle also has a folder at `path`."""
-        circles = (circle for circle in self._view.circles if self._reader_for_audience(circle).has(path))
+        circles = (
+            circle for circle in self._view.circles if self._reader_for_audience(circle).has_items_in(path)
+        )
         if names := sorted(audience_label(self._view, circle) for circle in circles):
             self.move.notes.append(
                 f"this changed your own tree, not the folder in the team {', '.join(names)}"
@@ -283,7 +288,7 @@ class _MovePlanner:
                 neighbour is None
                 or state.creator != self._view.me
                 or (
-                    reader.has(neighbour)
+                    reader.has_items_in(neighbour)
                     if isinstance(neighbour, str)
                     else state_of(self._db, neighbour).circle == state.circle
                 )
@@ -292,12 +297,12 @@ class _MovePlanner:
         return self._reader_for_audience(None, state.creator)
 
     def _reader_for_tree(self, tree: str) -> TreeReader:
-        return whole_tree(self._db, tree, self._view.me, self._now)
+        return whole_tree_reader(self._db, tree, self._view.me, self._now)
 
     def _reader_for_audience(self, audience: str | None, owner: AuthorId | None = None) -> TreeReader:
         owner = None if audience in self._view.circles else owner or self._view.me
         excluded_circles = self._view.circles if self._request.mine and owner == self._view.me else ()
-        return TreeReader(self._db, Filter(audience=audience, now=self._now), owner, excluded_circles)
+        return TreeReader(self._db, ItemFilter(audience=audience, now=self._now), owner, excluded_circles)
 
 
 def _is_below(path: str, folder: str) -> bool:

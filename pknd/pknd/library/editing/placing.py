@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.places import KIND, Placement, placement_fields, read_placement
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import not_ended_or_erased
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import current_version
 
 
@@ -32,7 +32,7 @@ def draft_placement(db: sqlite3.Connection, state: ItemState, placement: Placeme
 
 def draft_trashing(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> UnsignedRecord:
     """Draft the trashing of new heads. An item stays with the folder that it was trashed with."""
-    old_trash_record = get(db, Cid(state.trash.id)) if state.is_trashed else None
+    old_trash_record = get_record(db, Cid(state.trash.id)) if state.is_trashed else None
     old_placement = read_placement(old_trash_record.record) if old_trash_record else Placement()
     return draft_placement(
         db, state, Placement(trash=heads, below=old_placement.below, batch=old_placement.batch)

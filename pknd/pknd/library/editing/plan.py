@@ -23,7 +23,7 @@ from pknd.library.versions.item_text import ItemText, load_versions, merge_versi
 from pknd.library.versions.successors import find_replaced_ids, find_versions_by_id, kind_after_edit
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.audience_changes import replacement_of
 from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -120,7 +120,7 @@ def _check_edit(
         raise DomainError(
             ErrorCode.CONFLICT, f"a {target.record.kind} cannot be edited", "name a page or file"
         )
-    if not request.restore and (successor := new_item_of(db, state.item)) is not None:
+    if not request.restore and (successor := replacement_of(db, state.item)) is not None:
         raise DomainError(
             ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(successor)})
         )

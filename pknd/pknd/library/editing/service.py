@@ -54,10 +54,10 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import present_id
+from pknd.storage.store.records.audience_changes import current_item_id
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import number_of
+from pknd.storage.store.records.version_list import version_number
 
 
 class EditingService:
@@ -97,8 +97,8 @@ class EditingService:
         # A suggestion outlasts a change of readers.
         if len({records_by_ref[comment_ref].id for comment_ref in comment_refs}) == 1 and await store.read(
             lambda db: (
-                present_id(db, records_by_ref[comment_refs[0]].item_id)
-                == present_id(db, records_by_ref[ref].item_id)
+                current_item_id(db, records_by_ref[comment_refs[0]].item_id)
+                == current_item_id(db, records_by_ref[ref].item_id)
             )
         ):
             without_comment_refs = replace(
@@ -204,7 +204,7 @@ class EditingService:
             current = find_item(db, ref)
             new = current if after is None else find_version(db, current, after)
             old = find_previous_version(db, new) if before is None else find_version(db, current, before)
-            numbers = {version.record.id: number_of(db, version.record) for version in (old, new)}
+            numbers = {version.record.id: version_number(db, version.record) for version in (old, new)}
             return old, new, numbers, state_of(db, current.record.item_id)
 
         old, new, numbers, state = await self._env.store.read(find)

@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import is_only_attached
 from pknd.library.publishing.uploads import linked_file_names
-from pknd.storage.store.private_drafts import Cause, private_drafts, put_private_draft
-from pknd.storage.store.records.audience_changes import present_id
+from pknd.storage.store.private_drafts import DraftCause, private_drafts, put_private_draft
+from pknd.storage.store.records.audience_changes import current_item_id
 from pknd.storage.store.records.links import linking_items
 from pknd.storage.store.records.states import state_of
 
@@ -21,11 +21,11 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
     """Map the ids in a moved page's drafts to the user's attachments that lack the page's readers."""
     stranded = {}
     for draft in private_drafts(db, page):
-        if draft.cause is not Cause.MOVED or draft.base is None:
+        if draft.cause is not DraftCause.MOVED or draft.base is None:
             continue
         base_text = draft.base.content.text if draft.base.content else ""
-        for linked_id in linked_ids_in(draft.present.text) - linked_ids_in(base_text):
-            file = state_of(db, present_id(db, linked_id))
+        for linked_id in linked_ids_in(draft.content.text) - linked_ids_in(base_text):
+            file = state_of(db, current_item_id(db, linked_id))
             is_own = file.owner == me and len(file.heads) == 1 and is_only_attached(db, file)
             is_used = linking_items(db, linked_id) or linking_items(db, file.item)
             if is_own and not is_used and file.audience != state_of(db, page).audience:
@@ -49,5 +49,5 @@ def relink_drafts(db: sqlite3.Connection, page: Cid, copies: Mapping[Cid, Cid]) 
     readers = state_of(db, page).audience
     copies = {file: copy for file, copy in copies.items() if state_of(db, copy).audience == readers}
     for draft in private_drafts(db, page):
-        present = replace(draft.present, text=link_to_copies(draft.present.text, copies))
-        put_private_draft(db, replace(draft, present=present))
+        present = replace(draft.content, text=link_to_copies(draft.content.text, copies))
+        put_private_draft(db, replace(draft, content=present))

@@ -42,13 +42,19 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, backlinks, get, get_row
+from pknd.storage.store.records.lookup import (
+    ITEM_KIND_LIST,
+    StoredRecord,
+    backlinks,
+    get_by_rowid,
+    get_record,
+)
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import last_by
-from pknd.storage.store.settings import MISREAD
-from pknd.storage.store.sources.imports import roots_of
-from pknd.storage.store.sources.left_items import is_left
-from pknd.storage.store.sources.source_files import Source, all_sources, came_of_file
+from pknd.storage.store.records.version_list import latest_versions_by
+from pknd.storage.store.settings import MISREAD_VERSIONS
+from pknd.storage.store.sources.former_items import is_former_item
+from pknd.storage.store.sources.imports import import_roots_of
+from pknd.storage.store.sources.source_files import Source, all_sources, is_published_from_file
 from pknd.storage.store.sources.standalone import is_standalone
 
 _ALERT_CODE = "shared-by-mistake"
@@ -78,7 +84,7 @@ class MisreadItemAlerts:
         store = self._env.store
         self._wait_deadline = self._env.monotonic() + _STATUS_WAIT_SECONDS
         try:
-            if (saved_leaks := await store.read(MISREAD.get)) is not None:
+            if (saved_leaks := await store.read(MISREAD_VERSIONS.get)) is not None:
                 self._leaks = saved_leaks
                 return
             scan = await store.read(lambda db: _LeakScan(db, self._env))
@@ -86,7 +92,7 @@ class MisreadItemAlerts:
                 await store.read(partial(scan.scan_rows, rows=scan.rows[start : start + _BATCH_SIZE]))
             await store.read(scan.scan_attachments)
             self._leaks = [(cid_text(version), leak_kind) for (_, leak_kind), version in scan.leaks.items()]
-            await store.write(partial(MISREAD.put, value=self._leaks))
+            await store.write(partial(MISREAD_VERSIONS.put, value=self._leaks))
         finally:
             self._scan_done.set()
 
@@ -113,7 +119,9 @@ class MisreadItemAlerts:
     def _build_alerts(self, db: sqlite3.Connection) -> Iterator[Alert]:
         people = self._people.view
         for version, leak_kind in self._leaks:
-            if (stored := get(db, parse_cid(version))) is None or not isinstance(stored.record.body, Item):
+            if (stored := get_record(db, parse_cid(version))) is None or not isinstance(
+                stored.record.body, Item
+            ):
                 continue
             item, title = stored.record.item_id, stored.record.body.title
             if leak_kind == _LeakKind.COMMENT:
@@ -132,7 +140,7 @@ class MisreadItemAlerts:
                 state = state_of(db, item)
                 # The file of a left item has become a private item already.
                 can_move = state.heads and not (
-                    state.is_trashed or is_left(db, item) or has_other_authors(db, people, state)
+                    state.is_trashed or is_former_item(db, item) or has_other_authors(db, people, state)
                 )
                 step = NextStep(
                     Step.MAKE_PRIVATE if can_move else Step.RETRACT_ITEM, {"item": cid_text(item)}
@@ -149,11 +157,11 @@ class MisreadItemAlerts:
             return True
         state = state_of(db, item := tagged.record.item_id)
         # A colleague's later version neither gives that consent nor withdraws it.
-        latest = next(iter(last_by(db, item, tagged.record.author, state.heads)), tagged)
+        latest = next(iter(latest_versions_by(db, item, tagged.record.author, state.heads)), tagged)
         if not state.heads or latest.record.id == tagged.record.id:
             return False
-        text = read_text(db, self._env.store.files, latest, most=ANALYSED_TEXT_BYTES) or ""
-        if came_of_file(db, item, latest.record.id) or not _has_private_tag(
+        text = read_text(db, self._env.store.files, latest, max_bytes=ANALYSED_TEXT_BYTES) or ""
+        if is_published_from_file(db, item, latest.record.id) or not _has_private_tag(
             restore_hidden_comments(db, latest.record, text)
         ):
             self._confirmed_versions.add(tagged.record.id)
@@ -176,13 +184,13 @@ class _LeakScan:
 
     def scan_rows(self, db: sqlite3.Connection, rows: Sequence[tuple[int, bool]]) -> None:
         for row, is_head in rows:
-            version = get_row(db, row)
+            version = get_by_rowid(db, row)
             if version is None or not isinstance(body := version.record.body, Item) or body.payload is None:
                 continue
             if (media_type := body.payload.type) not in (MARKDOWN, "text/plain"):
                 continue
             item, audience = version.record.item_id, version.record.audience or PUBLIC
-            text = read_text(db, self._files, version, most=ANALYSED_TEXT_BYTES) or ""
+            text = read_text(db, self._files, version, max_bytes=ANALYSED_TEXT_BYTES) or ""
             if audience != PRIVATE and comment_spans(text, media_type) and not former_comment_spans(text):
                 self.leaks[item, _LeakKind.COMMENT] = version.record.id
             if not is_head:
@@ -209,7 +217,9 @@ class _LeakScan:
     def _audiences_by_file(self, db: sqlite3.Connection) -> dict[Source, set[str]]:
         """Map each linked file to the audiences of the notes that link to it."""
         notes = {path.parent: path for path, hrefs, _ in self._links if hrefs}.values()
-        roots = [root for path in notes for root in (*roots_of(db, path), vault_of(path) or path.parent)]
+        roots = [
+            root for path in notes for root in (*import_roots_of(db, path), vault_of(path) or path.parent)
+        ]
         index, sources_by_number = FileNameIndex(map(str, outermost_folders(roots))), {}
         for source in self._sources if roots else ():
             sources_by_number[number := index.add(str(source.path))] = source
@@ -227,7 +237,7 @@ class _LeakScan:
         return all(widens(intended, audience) for intended in audiences) and all(
             (note.record.item_id, _LeakKind.TAG) in self.leaks
             or widens(note.record.audience or PUBLIC, audience)
-            for note in backlinks(db, file.record.item_id, most=_MAX_LINKING_NOTES)
+            for note in backlinks(db, file.record.item_id, limit=_MAX_LINKING_NOTES)
         )
 
 

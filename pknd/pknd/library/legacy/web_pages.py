@@ -16,7 +16,7 @@ from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import with_web_page
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import DEVICE
@@ -30,7 +30,7 @@ async def convert_web_pages(env: Environment, publisher: Publisher) -> None:
 
 def _plan_conversion(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:
     row = db.execute("SELECT text FROM web_page WHERE item = ?", (item,)).fetchone()
-    versions_with_page = [version.record for version in versions(db, item) if has_page(version.record)]
+    versions_with_page = [version.record for version in stored_versions(db, item) if has_page(version.record)]
     if row is None or not versions_with_page:
         return []
 

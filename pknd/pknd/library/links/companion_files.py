@@ -16,7 +16,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import name_key
 from pknd.library.links.resolved import player_tag_of
-from pknd.storage.store.records.item_names import files_beside
+from pknd.storage.store.records.item_names import sibling_files
 from pknd.storage.store.records.lookup import StoredRecord, backlinks
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.feeds import feed_title
@@ -47,7 +47,7 @@ def is_transcript(version: StoredRecord) -> bool:
 
 def downloads_of(db: sqlite3.Connection, entry: Record) -> list[StoredRecord]:
     """List the files that were downloaded for an entry of a feed, oldest first. Each links to it."""
-    linking = backlinks(db, entry.item_id, most=_MAX_BACKLINKS)
+    linking = backlinks(db, entry.item_id, limit=_MAX_BACKLINKS)
     # Two computers may each have written a version.
     files = {file.record.item_id: file for file in reversed(linking) if _may_be_download(file.record, entry)}
     return list(files.values())
@@ -103,7 +103,7 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
         flags=re.IGNORECASE,
     )[0]
     prefixes = {f"{name_key(title + '.')[:-1].rstrip()}{separator}" for separator in ". "}
-    siblings = [file for prefix in prefixes for file in files_beside(db, version.record.item_id, prefix)]
+    siblings = [file for prefix in prefixes for file in sibling_files(db, version.record.item_id, prefix)]
     siblings.sort(key=lambda file: (len(_folded_file_name(file)), _folded_file_name(file)))
     by_name, by_title = defaultdict[str, list[StoredRecord]](list), defaultdict[str, list[StoredRecord]](list)
     for file in filter(is_recording, siblings):

@@ -16,11 +16,11 @@ from pknd.library.links.resolved import describe_targets
 from pknd.library.links.tables import missing_page_links, targets_in
 from pknd.library.links.titles import backlinks_by_name
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.changes import Changes, Topic
-from pknd.storage.store.records.audience_changes import present_id
+from pknd.storage.store.changes import ChangeNotifier, Topic
+from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.comment_lists import backlink_rows, is_version_of_item
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import get, get_row
-from pknd.storage.store.records.overview import linking_rows, names_version
+from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.states import current_version
 
 _INVALIDATING_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
@@ -56,7 +56,7 @@ class LinkCache:
     Create it before the database read begins, or it could cache outdated results as current.
     """
 
-    def __init__(self, memo: Memo, changes: Changes, view: PeopleView) -> None:
+    def __init__(self, memo: Memo, changes: ChangeNotifier, view: PeopleView) -> None:
         self._memo, self._view = memo, view
         self._change_count = changes.count(*_INVALIDATING_TOPICS)
 
@@ -92,11 +92,11 @@ class LinkCache:
         slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
         if slot.value is not None:
             return slot.value
-        view, rows = self._view, linking_rows(db, item)
+        view, rows = self._view, backlink_rows(db, item)
         cuttings, annexes = [], []
         for record, body in _load_items(db, list(rows.values())[:PAGE_LENGTH]):
             is_own_or_team = record.audience in view.circles or record.author == view.me
-            if body.annex and is_own_or_team and present_id(db, body.annex) == item:
+            if body.annex and is_own_or_team and current_item_id(db, body.annex) == item:
                 annexes.append(Reference(cid_text(record.item_id), body.title, author=did_key(record.author)))
                 del rows[record.item_id]
             elif _is_cut_from(db, body, item) and view.distance(record.author, record.audience) is not None:
@@ -131,7 +131,7 @@ def describe_origin(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cut
     if item.derived_from is None:
         return None
     # The version that was cut may be missing; then another one names the item.
-    original = get(db, item.derived_from) or current_version(db, (*item.links, item.derived_from)[0])
+    original = get_record(db, item.derived_from) or current_version(db, (*item.links, item.derived_from)[0])
     if original is None or not isinstance(original.record.body, Item):
         return None
     return _describe_cutting(
@@ -140,7 +140,7 @@ def describe_origin(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cut
 
 
 def _load_items(db: sqlite3.Connection, rows: list[int]) -> list[tuple[Record, Item]]:
-    records = (get_row(db, row) for row in rows)
+    records = (get_by_rowid(db, row) for row in rows)
     return [
         (stored.record, stored.record.body)
         for stored in records
@@ -150,7 +150,7 @@ def _load_items(db: sqlite3.Connection, rows: list[int]) -> list[tuple[Record, I
 
 def _is_cut_from(db: sqlite3.Connection, body: Item, origin: Cid) -> bool:
     return body.derived_from is not None and (
-        body.links[:1] == (origin,) or names_version(db, origin, body.derived_from)
+        body.links[:1] == (origin,) or is_version_of_item(db, origin, body.derived_from)
     )
 
 

@@ -23,8 +23,8 @@ from pknd.social.trust.member_names import folded
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
 from pknd.storage.store.records.version_list import distinct_versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
@@ -60,7 +60,7 @@ def readers_of_audience(view: PeopleView, audience: str) -> MentionAudience:
 
 def readers_of_item(db: sqlite3.Connection, view: PeopleView, item: Cid) -> MentionAudience:
     """Return the readers of an item and of the comments on it."""
-    first = (get(db, item) or distinct_versions(db, item)[-1]).record
+    first = (get_record(db, item) or distinct_versions(db, item)[-1]).record
     audience = first.audience or PUBLIC
     if first.author != view.me and audience == TRUSTED:
         author_rows = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))
@@ -93,7 +93,9 @@ def mentioned_readers(view: PeopleView, text: str, readers: MentionAudience) -> 
 def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: PeopleView) -> Item:
     """Record in an item which people it mentions by `@Name`."""
     # An `@` in an attachment or in code is not a mention.
-    text = _with_title(body, (parsed.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(parsed.kind, body) else ""
+    text = (
+        _with_title(body, (parsed.text or "")[:MAX_SHOWN_TEXT_BYTES]) if _is_prose(parsed.kind, body) else ""
+    )
     if "@" not in text or audience == PRIVATE:
         return body
     return replace(body, mentions=mentioned_readers(view, text, readers_of_audience(view, audience)))
@@ -107,7 +109,7 @@ def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: Autho
     # For text that others wrote: matching any other `@Name` would show them whom the user trusts.
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
-        record = held_of_row(row).record
+        record = stored_from_row(row).record
         if isinstance(record.body, Item):
             known |= {record.author, *record.body.mentions}
         elif isinstance(record.body, Comment):
@@ -292,9 +294,11 @@ class Mentions:
         return replace(request, title=title, text=text)
 
     def _read_prose(self, db: sqlite3.Connection, version: Cid) -> str:
-        stored = get(db, version)
+        stored = get_record(db, version)
         if stored and isinstance(item := stored.record.body, Item) and _is_prose(stored.record.kind, item):
-            return _with_title(item, read_text(db, self._store.files, stored, most=SHOWN_TEXT_BYTES) or "")
+            return _with_title(
+                item, read_text(db, self._store.files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
+            )
         return ""
 
     def _find_readers(self, db: sqlite3.Connection, to: str, item: str) -> MentionAudience:

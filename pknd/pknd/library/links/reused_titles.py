@@ -15,8 +15,8 @@ from pkn_protocol.records.ids import CID_BYTES, Cid
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.links.titles import LinkOrigin, TitleResolver, name_in_link
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import get_record
 
 _WORD = re.compile(r"\w+")
 _MAX_COMPARED_LINES = 200
@@ -44,11 +44,11 @@ def retarget_reused_titles(
         for href, target in old_targets.items()
         if href.startswith("[[") and len(target) == CID_BYTES and titles.is_title_reused(href, Cid(target))
     ]
-    versions = filter(None, (get(db, cid) for cid in base_ids)) if reused else ()
+    versions = filter(None, (get_record(db, cid) for cid in base_ids)) if reused else ()
     earlier_texts = [
         earlier_text
         for version in versions
-        if (earlier_text := read_text(db, files, version, most=SHOWN_TEXT_BYTES))
+        if (earlier_text := read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES))
     ]
     for href in reused:
         lines, old_lines = _lines_with_link(href, text), Counter[str]()

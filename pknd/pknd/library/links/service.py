@@ -23,9 +23,9 @@ from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience, readers_in_words
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.item_names import named_like
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.item_names import search_item_names
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
@@ -73,7 +73,9 @@ class LinkService:
         def work(db: sqlite3.Connection) -> list[Completion]:
             origin, _ = self._find_origin(db, to, folder, item)
             titles, completions = TitleResolver(db, origin, include_friends=True), []
-            for stored in named_like(db, typed[:_MAX_TYPED_CHARS], origin.audience, most=_MAX_COMPLETIONS):
+            for stored in search_item_names(
+                db, typed[:_MAX_TYPED_CHARS], origin.audience, limit=_MAX_COMPLETIONS
+            ):
                 record = stored.record
                 if isinstance(record.body, Item):
                     path = state_of(db, record.item_id).path or TOP
@@ -124,8 +126,12 @@ class LinkService:
         """Return warnings about links in a just-published text that will not work for its readers."""
         if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
             return ()
-        stored = get(db, record.id)
-        text = None if stored is None else read_text(db, self._store.files, stored, most=SHOWN_TEXT_BYTES)
+        stored = get_record(db, record.id)
+        text = (
+            None
+            if stored is None
+            else read_text(db, self._store.files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        )
         targets = connections.targets(db, record, text)
         missing = missing_page_links(db, record, text or "", targets, connections.scan_links)
         return link_warnings(db, self._people.view, link_origin_of(db, record), targets.values(), missing)

@@ -33,14 +33,14 @@ from pknd.library.links.guesses import guess_link_targets, split_link_path
 from pknd.library.links.targets import PublishedFileIndex, item_id_in_link, local_hrefs
 from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link, link_origin_of, name_in_link
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.storage.store.records.audience_changes import later_items, present_id, present_ids
-from pknd.storage.store.records.distinct import distinct_rows
-from pknd.storage.store.records.item_names import NAMED
-from pknd.storage.store.records.links import linked_ids, target_items
-from pknd.storage.store.records.lookup import VISIBLE, decoded, get
-from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
-from pknd.storage.store.records.version_list import number_of
-from pknd.storage.store.rows import select_found
+from pknd.storage.store.records.audience_changes import current_item_id, current_item_ids, successor_items
+from pknd.storage.store.records.distinct_versions import distinct_rows_sql
+from pknd.storage.store.records.item_names import NAMED_RECORDS
+from pknd.storage.store.records.links import linked_ids, resolve_targets
+from pknd.storage.store.records.lookup import VISIBLE, decode_stored, get_record
+from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
+from pknd.storage.store.records.version_list import version_number
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
@@ -136,7 +136,7 @@ def add_title_targets(
     """
     resolved = dict(targets)
     titles = TitleResolver(db, origin, include_friends=True)
-    has_uploads = any((item := item_id_in_link(href)) and get(db, item) is None for href in hrefs)
+    has_uploads = any((item := item_id_in_link(href)) and get_record(db, item) is None for href in hrefs)
     in_other_circles = set() if is_import else _targets_in_other_circles(db, targets.values(), origin)
     for href in hrefs:
         target = targets.get(href)
@@ -170,7 +170,8 @@ def needs_link_update(db: sqlite3.Connection, record: Record, expected: Targets)
     actual = _resolve_from_record(db, record, table, _look_up_entries(table, expected)) if mismatched else {}
     # After an audience change a note links to the copy of an attachment that its readers have.
     return any(
-        actual.get(href) not in (expected[href], *later_items(db, Cid(expected[href]))) for href in mismatched
+        actual.get(href) not in (expected[href], *successor_items(db, Cid(expected[href])))
+        for href in mismatched
     )
 
 
@@ -200,7 +201,7 @@ def choose_link_targets(
     # The other links keep their targets from the earlier versions.
     for index, cid in enumerate(base_ids):
         if (unresolved := [href for href in hrefs if href not in targets]) and (
-            version := get(db, cid)
+            version := get_record(db, cid)
         ) is not None:
             targets |= _inherited_targets(db, version.record, hrefs, unresolved, may_guess=not index)
     if not is_from_file:
@@ -283,7 +284,7 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
     )
     in_any_version = (
         "SELECT handle FROM handle CROSS JOIN record ON handle.record = record.rowid"  # noqa: S608
-        f" WHERE handle.record IN ({distinct_rows('?1')}) AND shown ORDER BY time LIMIT 1"
+        f" WHERE handle.record IN ({distinct_rows_sql('?1')}) AND shown ORDER BY time LIMIT 1"
     )
     row = db.execute(in_first_version, (item,)).fetchone() or db.execute(in_any_version, (item,)).fetchone()
     return None if row is None or row[0] is None else bytes(row[0])
@@ -292,8 +293,10 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
 def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
     """Read the current version of each of these items that is stored."""
     id_rows = [(cid,) for cid in ids]
-    blocks = dict(select_found(db, f"SELECT column1, block FROM {OF_FOUND_ITEMS} AND live", id_rows))  # noqa: S608
-    bodies = ((cid, decoded(blocks[cid]).body) for (cid,) in id_rows if cid in blocks)
+    blocks = dict(
+        select_from_values(db, f"SELECT column1, block FROM {STATE_OF_FOUND_ITEMS} AND live", id_rows)
+    )  # noqa: S608
+    bodies = ((cid, decode_stored(blocks[cid]).body) for (cid,) in id_rows if cid in blocks)
     return {cid: body for cid, body in bodies if isinstance(body, Item)}
 
 
@@ -320,10 +323,10 @@ def _resolve_from_record(
     db: sqlite3.Connection, record: Record, table: Collection[bytes], entries: Mapping[str, bytes | None]
 ) -> dict[str, Cid]:
     targets: dict[str, Cid | None] = {}
-    hrefs, items = list(entries), target_items(db, record, filter(None, entries.values()))
+    hrefs, items = list(entries), resolve_targets(db, record, filter(None, entries.values()))
     for href, entry in entries.items():
         if (item := item_id_in_link(href)) is not None:
-            targets[href] = present_id(db, item)
+            targets[href] = current_item_id(db, item)
         elif entry:
             targets[href] = items.get(entry)
     if unlisted := [href for href in hrefs if href not in targets]:
@@ -333,7 +336,7 @@ def _resolve_from_record(
             # A full table has hundreds of items, which the links without room in it do not mean.
             names = {paths[href][-1] for href in unlisted}
             same_named = [href for href in hrefs if paths[href][-1] in names]
-            linked = present_ids(db, record.body.links).values()
+            linked = current_item_ids(db, record.body.links).values()
             guesses = guess_link_targets(same_named, current_items(db, linked), in_order=False)
         else:
             guesses = guess_link_targets(hrefs, current_items(db, linked_ids(db, record)), in_order=not table)
@@ -352,9 +355,9 @@ def _read_link_table(db: sqlite3.Connection, record: Record) -> dict[bytes, byte
             "SELECT block FROM version CROSS JOIN record ON record.rowid = version.record"
             " WHERE version.item = ?1 AND number BETWEEN ?2 - ?3 AND ?2 AND shown"
             " AND has_targets ORDER BY number DESC",
-            (record.item_id, number_of(db, record), _MAX_SEARCHED_VERSIONS),
+            (record.item_id, version_number(db, record), _MAX_SEARCHED_VERSIONS),
         )
-        earlier_bodies = (decoded(block).body for (block,) in rows.fetchall())
+        earlier_bodies = (decode_stored(block).body for (block,) in rows.fetchall())
         packed = next(
             (body.targets for body in earlier_bodies if isinstance(body, Item) and body.targets), None
         )
@@ -380,9 +383,9 @@ def _resolve_by_name(db: sqlite3.Connection, record: Record, hrefs: Sequence[str
     names = {name_key(split_link_path(href)[-1]) for href in hrefs}
     if any("." not in href.partition("#")[0].rpartition("/")[2] for href in hrefs):
         names.update(FOLDER_NOTE_NAMES)
-    rows = select_found(
+    rows = select_from_values(
         db,
-        f"SELECT record.item, time FROM found CROSS JOIN {NAMED} CROSS JOIN item_state USING (item)"  # noqa: S608
+        f"SELECT record.item, time FROM found CROSS JOIN {NAMED_RECORDS} CROSS JOIN item_state USING (item)"  # noqa: S608
         f" WHERE item_name.name = column1 AND +owner = ? AND +audience IS ? AND {VISIBLE}",
         [(name,) for name in names],
         state.creator,
@@ -415,7 +418,7 @@ def _deleted_targets(db: sqlite3.Connection, targets: Iterable[bytes]) -> set[by
     """Pick the targets whose items their owners have deleted."""
     query = "SELECT column1 FROM found CROSS JOIN retracted ON item BETWEEN column2 AND column3 WHERE owner"
     rows = [(target, *short_id_range(ShortId(_shorten_target(target)))) for target in targets]
-    return {target for (target,) in select_found(db, query, rows)}
+    return {target for (target,) in select_from_values(db, query, rows)}
 
 
 def _targets_in_other_circles(
@@ -424,7 +427,11 @@ def _targets_in_other_circles(
     """For a text in a circle, pick the link targets that belong to a different circle."""
     ids = [(target,) for target in targets if _is_item_id(target)] if name_in(origin.audience) else []
     query = "SELECT id, audience FROM found CROSS JOIN record ON id = column1 WHERE +audience <> ?"
-    return {target for target, audience in select_found(db, query, ids, origin.audience) if name_in(audience)}
+    return {
+        target
+        for target, audience in select_from_values(db, query, ids, origin.audience)
+        if name_in(audience)
+    }
 
 
 def _is_item_id(target: bytes) -> bool:

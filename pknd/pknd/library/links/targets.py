@@ -18,7 +18,7 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of, possible_links
 from pknd.library.links.file_names import FileNameIndex
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.storage.store.sources.imports import roots_of
+from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import sources_below
 
 _SCHEME = "pkn:"
@@ -91,7 +91,7 @@ class PublishedFileIndex:
     """
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
-        roots = outermost_folders([*roots_of(db, path), vault_of(path) or path.parent])
+        roots = outermost_folders([*import_roots_of(db, path), vault_of(path) or path.parent])
         self._names = FileNameIndex(map(str, roots))
         self._items: list[Cid] = []
         for root in roots:

@@ -19,16 +19,16 @@ from pkn_protocol.records.targets import hash_former_name, name_key, wanted_targ
 from pkn_protocol.values import value_class
 from pknd.library.links.file_names import FOLDER_NOTE_NAMES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.storage.store.records.audience_changes import earlier_items, new_item_of
-from pknd.storage.store.records.distinct import distinct_rows
-from pknd.storage.store.records.item_names import MAX_NAMESAKES, NAMED, PRESENT_FOLDER, folder_key
+from pknd.storage.store.records.audience_changes import earlier_items, replacement_of
+from pknd.storage.store.records.distinct_versions import distinct_rows_sql
+from pknd.storage.store.records.item_names import CURRENT_FOLDER, MAX_NAMESAKES, NAMED_RECORDS, folder_key
 from pknd.storage.store.records.lookup import (
     BY_KNOWN,
     COLUMNS,
     NO_FEED_ENTRY,
     VISIBLE,
     StoredRecord,
-    held_of_row,
+    stored_from_row,
 )
 from pknd.storage.store.records.states import state_of
 
@@ -45,7 +45,7 @@ _NAME_MATCH_QUERY = (
     "SELECT record.item, author, coalesce(audience, 'public'), is_file, item_name.folder,"  # noqa: S608
     " iif(filed, item_state.folder, NULL),"
     " item_name.name = :name AND (head OR record.rowid = item_state.record),"
-    f" live, coalesce(trashed, ended) NOT NULL FROM {NAMED}"
+    f" live, coalesce(trashed, ended) NOT NULL FROM {NAMED_RECORDS}"
     " LEFT JOIN item_state ON item_state.item = record.item"
     f" WHERE item_name.name IN (:name, :hash) AND shown AND {NO_FEED_ENTRY}"
     # Only an item with later records can have moved. `_matches_path` checks its folder.
@@ -226,7 +226,7 @@ class TitleResolver:
         """
         # An item gets a new id when its audience changes.
         head_query = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND head"
-        new_head = self._db.execute(head_query, (new_item_of(self._db, match.item),)).fetchone()
+        new_head = self._db.execute(head_query, (replacement_of(self._db, match.item),)).fetchone()
         if new_head is None:
             return match if match.is_trashed else None
         return match._replace(item=new_head[0], audience=new_head[1], is_latest=False, is_trashed=False)
@@ -260,8 +260,8 @@ class TitleResolver:
 def name_targets(db: sqlite3.Connection, item: Cid, limit: int) -> dict[bytes, str | bytes]:
     """Map the targets of links that may mean an item to its titles and paths, or to their hashes."""
     query = (
-        f"SELECT DISTINCT name, folder, {PRESENT_FOLDER} FROM {NAMED}"  # noqa: S608
-        f" WHERE item_name.record IN ({distinct_rows('?1')}) AND +shown LIMIT ?2"
+        f"SELECT DISTINCT name, folder, {CURRENT_FOLDER} FROM {NAMED_RECORDS}"  # noqa: S608
+        f" WHERE item_name.record IN ({distinct_rows_sql('?1')}) AND +shown LIMIT ?2"
     )
     rows = [
         row for item_id in (item, *earlier_items(db, item)) for row in db.execute(query, (item_id, limit))
@@ -293,7 +293,7 @@ def backlinks_by_name(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[
             f" WHERE target = ? AND item <> ? AND {VISIBLE} ORDER BY {BY_KNOWN} DESC, time DESC LIMIT ?",
             (target, item, limit - len(texts)),
         ).fetchall()
-        for stored in map(held_of_row, rows):
+        for stored in map(stored_from_row, rows):
             origin = link_origin_of(db, stored.record)
             if resolve(origin, key) == item:
                 texts[stored.record.item_id] = stored

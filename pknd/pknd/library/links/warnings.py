@@ -20,8 +20,8 @@ from pknd.library.links.titles import LinkOrigin, is_file_link, link_origin_of, 
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
-from pknd.storage.store.rows import select_found
+from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
+from pknd.storage.store.rows import select_from_values
 
 _MAX_LISTED_NAMES = 5
 _SITE_PREFIXES = ("/", "www.")
@@ -40,8 +40,8 @@ def link_warnings(
     linked = dict.fromkeys(targets)
     if name_in(origin.audience) is not None:
         # Most links stay within the circle, and an index page has hundreds.
-        same_circle_query = f"SELECT column1 FROM {OF_FOUND_ITEMS} AND live AND audience = ?"  # noqa: S608
-        for (cid,) in select_found(db, same_circle_query, [(cid,) for cid in linked], origin.audience):
+        same_circle_query = f"SELECT column1 FROM {STATE_OF_FOUND_ITEMS} AND live AND audience = ?"  # noqa: S608
+        for (cid,) in select_from_values(db, same_circle_query, [(cid,) for cid in linked], origin.audience):
             del linked[cid]
     for state in (state_of(db, cid) for cid in linked):
         if state.is_trashed:

@@ -24,7 +24,7 @@ from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import discarded_batches, note_discarded
+from pknd.storage.store.drafts import discarded_batches, mark_batches_discarded
 from pknd.storage.store.records.states import state_of
 
 _MESSAGE_BURST, _MESSAGE_RATE = 4000, 1000
@@ -73,7 +73,7 @@ class Colleagues:
             count_before = len(self._presence.active_announcements())
             self._presence.expire(self._env.monotonic())
             if len(self._presence.active_announcements()) != count_before:
-                self._env.store.changes.tell(Topic.WRITING)
+                self._env.store.changes.notify(Topic.WRITING)
 
     def announcements(self, item: Cid) -> list[m.Writing]:
         view = self._people.view
@@ -118,7 +118,7 @@ class Colleagues:
             return
         self._presence_changed.set()
         if len(self._presence.active_announcements(announcement.item)) != count_before:
-            self._env.store.changes.tell(Topic.WRITING)
+            self._env.store.changes.notify(Topic.WRITING)
         for device, connection in self.network.connections.items():
             if device not in (source, announcement.writer.device):
                 self._send_if_member(connection, announcement)
@@ -130,7 +130,7 @@ class Colleagues:
     async def record_discarded(self, item: Cid, own_clock: Clock) -> None:
         """Remember batches that the user has discarded, since colleagues may have copies."""
         if own_clock:
-            await self._env.store.write(lambda db: note_discarded(db, item, own_clock))
+            await self._env.store.write(lambda db: mark_batches_discarded(db, item, own_clock))
             await self.send_discarded(
                 item, [announcement.writer.device for announcement in self.announcements(item)]
             )

@@ -29,7 +29,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.drafts import draft_rows
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.lookup import decoded, time_of
+from pknd.storage.store.records.lookup import decode_stored, time_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
@@ -112,13 +112,15 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
         (item, PAGE, _MAX_DRAFT_VERSIONS),
     )
     draft_fields = {
-        version.id: field for (block,) in versions if (field := body_of(version := decoded(block)).draft)
+        version.id: field
+        for (block,) in versions
+        if (field := body_of(version := decode_stored(block)).draft)
     }
     all_drops, state = drops_of(db, item), state_of(db, item)
     drops = [drop for drop in all_drops if drop.record.author == me or has_admin_right(db, drop.record)]
     erased = frozenset(cid for drop in drops for cid in (*drop.record.replaces, *drop.over))
     trees, level = draft_rows(db, item) if drops else [], shown_level(db, state)
-    legacy_trees = frozenset(row.number for row in trees if row.drops == len(all_drops))
+    legacy_trees = frozenset(row.number for row in trees if row.survived_drops == len(all_drops))
     dropped = erased.union(*(drop.record.replaces for drop in all_drops))
     is_version_missing = any(
         _is_survivor_missing(db, state, drop) for drop in drops if drop.about not in dropped

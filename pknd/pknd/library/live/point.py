@@ -73,7 +73,7 @@ def delete_discarded_texts(db: sqlite3.Connection, item: Cid, clock: Clock) -> N
     """Delete the saved texts that have nothing but the batches of a discarded tree."""
     for draft in private_drafts(db, item):
         if (
-            not ((point := draft_point_of(draft)).is_ahead or draft.late)
+            not ((point := draft_point_of(draft)).is_ahead or draft.late_versions)
             and point.clock
             and clock_covers(clock, point.clock)
         ):
@@ -93,5 +93,5 @@ def trees_to_keep(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
     return [
         row
         for row in draft_rows(db, item)
-        if not clock_covers(merge_clocks((covered, row.published)), row.own)
+        if not clock_covers(merge_clocks((covered, row.published_clock)), row.own_clock)
     ]

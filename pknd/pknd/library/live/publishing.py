@@ -39,7 +39,7 @@ from pknd.library.versions.item_text import (
     read_merged_text,
 )
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.drafts import Standing
+from pknd.storage.store.drafts import DraftStatus
 
 
 def plan_version(
@@ -90,7 +90,7 @@ def plan_version(
         tuple(version.record.id for version in bases),
         tuple(sorted(typists - {me}))[:MAX_CO_WRITERS],
         write_draft_field(tree.key, clock),
-        is_by_others=draft.standing is not Standing.ALONE or bool(typists - {me}),
+        is_by_others=draft.standing is not DraftStatus.ALONE or bool(typists - {me}),
     )
     return replace(
         request, shown=tuple(cid_text(version.record.id) for version in shown_versions), base=None

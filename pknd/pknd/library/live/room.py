@@ -21,7 +21,7 @@ from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import Standing, delete_drafts, discarded_batches
+from pknd.storage.store.drafts import DraftStatus, delete_drafts, discarded_batches
 
 _DRAFT_WAIT_SECONDS = 2.5
 """Time to wait for the draft of people already editing. Then the user starts one, and the two merge later."""
@@ -97,7 +97,7 @@ class Room:
         The other saved drafts are set aside, and merged in only if the user agrees.
         """
         last = next(
-            (draft for draft in reversed(self.drafts) if draft.standing is not Standing.EARLIER), None
+            (draft for draft in reversed(self.drafts) if draft.standing is not DraftStatus.EARLIER), None
         )
         if last is not None and not is_reconnecting:
             has_cowriters = any(
@@ -105,7 +105,7 @@ class Room:
                 for announcement in self._other_announcements()
             )
             is_old = last.time + _RESUME_WINDOW_MS < self._env.now()
-            is_private = has_cowriters and (last.standing is Standing.ALONE or is_old)
+            is_private = has_cowriters and (last.standing is DraftStatus.ALONE or is_old)
             is_outdated = not self._other_announcements() and self.page.is_ahead_of(last.tree)
             is_outdated |= self.page.has_erased(last.tree.start.versions)
             if is_private or is_outdated or clock_covers(self.page.published_clock, last.tree.merged_clock()):
@@ -114,7 +114,7 @@ class Room:
             if draft is last:
                 draft.was_open = is_reconnecting
             else:
-                draft.standing = Standing.EARLIER
+                draft.standing = DraftStatus.EARLIER
         return last
 
     async def run(self) -> None:
@@ -281,7 +281,7 @@ class Room:
             return
         if self.current_draft is None or self.current_draft.tree is not tree:
             if self.current_draft is not None:
-                self.current_draft.standing = Standing.EARLIER
+                self.current_draft.standing = DraftStatus.EARLIER
             self.current_draft = StoredDraft(self.item, tree, self._env.now())
             self.is_behind = False
             self._changed.set()
@@ -290,7 +290,7 @@ class Room:
         if any(
             connection.peer.author != self.colleagues.me.author for connection in self._connections.values()
         ):
-            self.current_draft.standing = Standing.SHARED
+            self.current_draft.standing = DraftStatus.SHARED
 
     def known_clock(self) -> Clock:
         """Return a vector clock of all published edits plus the edits applied to the current draft."""

@@ -34,8 +34,8 @@ from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import delete_drafts, draft_rows, note_published
-from pknd.storage.store.private_drafts import Base
+from pknd.storage.store.drafts import delete_drafts, draft_rows, mark_batches_published
+from pknd.storage.store.private_drafts import DraftBase
 
 _MERGE_WINDOW_MS = 24 * 3_600_000
 """Time after publishing during which a version is merged with concurrent versions from the same draft."""
@@ -150,7 +150,7 @@ class LiveEditing:
             room.end("closed")
             del self._rooms[room.item]
             await room.save(touch=True)
-            self._env.store.changes.tell(Topic.DRAFTS)
+            self._env.store.changes.notify(Topic.DRAFTS)
 
     async def publish(self, ref: str, key: str, head: str, request: EditRequest) -> Published:
         """Publish the shared draft with id `key` as a new page version, up to the edit with id `head`.
@@ -179,7 +179,7 @@ class LiveEditing:
         return await self._publish_edit(ref, item, *planned)
 
     async def publish_detached(
-        self, ref: str, base: Base, point: DraftPoint, request: EditRequest
+        self, ref: str, base: DraftBase, point: DraftPoint, request: EditRequest
     ) -> Published:
         """Publish a text that has left a shared draft at `point`.
 
@@ -196,7 +196,9 @@ class LiveEditing:
     async def _publish_edit(self, ref: str, item: Cid, request: EditRequest, shared: SharedEdit) -> Published:
         published = await self._items.edit(ref, request, shared_edit=shared)
         # The version may be erased before the next sweep sees it.
-        await self._env.store.write(lambda db: note_published(db, item, read_draft_clock(shared.draft_field)))
+        await self._env.store.write(
+            lambda db: mark_batches_published(db, item, read_draft_clock(shared.draft_field))
+        )
         self._last_published[item] = parse_cid(published.id), self._env.now()
         self._has_work.set()
         await self._merge_concurrent(item, is_new=True)

@@ -12,7 +12,7 @@ from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
-from pknd.storage.store.drafts import DraftRow, Standing, draft_rows, read_tree, save_draft
+from pknd.storage.store.drafts import DraftRow, DraftStatus, draft_rows, read_step_tree, save_draft
 
 
 @dataclass(slots=True, eq=False)
@@ -20,13 +20,13 @@ class StoredDraft:
     item: Cid
     tree: StepTree
     time: int
-    standing: Standing = Standing.ALONE
+    standing: DraftStatus = DraftStatus.ALONE
     was_open: bool = False
     """Whether the draft was in use in a tab. If so, it is merged into another draft without asking."""
     has_own_edits: bool = False
     """Whether the user has typed in the draft. Assumed for every draft loaded from disk."""
     number: int = 0
-    saved_state: tuple[int, Standing | None] = (0, None)
+    saved_state: tuple[int, DraftStatus | None] = (0, None)
     """The number of tree nodes and the `standing`, as last written to disk."""
     published: Clock = field(default_factory=dict)
 
@@ -52,19 +52,19 @@ def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
     """Read the drafts of an item, oldest first."""
     drafts = []
     for row in draft_rows(db, item):
-        if (tree := read_tree(db, row.number)) is None:
+        if (tree := read_step_tree(db, row.number)) is None:
             continue
-        saved_state = len(tree.order), row.standing
+        saved_state = len(tree.order), row.status
         drafts.append(
             StoredDraft(
                 item,
                 tree,
                 row.time,
-                row.standing,
+                row.status,
                 has_own_edits=True,
                 number=row.number,
                 saved_state=saved_state,
-                published=row.published,
+                published=row.published_clock,
             )
         )
     return drafts

@@ -17,13 +17,19 @@ from pknd.library.publishing.preconditions import Precondition, no_new_links, sa
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.links import LINKING, linked_ids
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, backlinks, held_of_row, versions
+from pknd.storage.store.records.links import LINKS_TO_ITEM, linked_ids
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    StoredRecord,
+    backlinks,
+    stored_from_row,
+    stored_versions,
+)
 from pknd.storage.store.records.places import is_marked_attached, place_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.sources.folders import followed_folders
-from pknd.storage.store.sources.imports import imported_together
+from pknd.storage.store.sources.imports import were_imported_together
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.standalone import is_standalone
 
@@ -65,7 +71,9 @@ def plan_attachments(
     plans: dict[Cid, AttachmentPlan] = {}
     while queue:
         own_versions = [
-            version.record for version in versions(db, queue.pop()) if version.record.author == people.me
+            version.record
+            for version in stored_versions(db, queue.pop())
+            if version.record.author == people.me
         ]
         for stored, item in _attached_files(db, own_versions, deleted):
             cid, audience = stored.record.item_id, stored.record.audience or PUBLIC
@@ -76,7 +84,7 @@ def plan_attachments(
             if not _was_attached_to(db, cid, item, own_versions[0].item_id):
                 plans[cid] = AttachmentPlan(stored, item, audience, is_standalone=True)
                 continue
-            linking_notes = (*backlinks(db, cid, most=_MAX_LINKING_NOTES), *_trashed_notes(db, cid))
+            linking_notes = (*backlinks(db, cid, limit=_MAX_LINKING_NOTES), *_trashed_notes(db, cid))
             notes = tuple(
                 note
                 for note in linking_notes
@@ -109,7 +117,7 @@ def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) ->
     linked_from = {
         cid: version for version in dropped for cid in linked_ids(db, version) if cid != version.item_id
     }
-    linking_query = f"SELECT id FROM record NOT INDEXED WHERE {LINKING} AND shown AND item <> ?1"  # noqa: S608
+    linking_query = f"SELECT id FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND shown AND item <> ?1"  # noqa: S608
     return [
         state
         for cid, note in linked_from.items()
@@ -132,11 +140,11 @@ def with_annex_link(body: Item) -> Item:
 
 def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[StoredRecord]:
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND EXISTS"  # noqa: S608
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND EXISTS"  # noqa: S608
         " (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND trashed NOT NULL)",
         (file,),
     )
-    return [held_of_row(row) for row in rows]
+    return [stored_from_row(row) for row in rows]
 
 
 def _narrow_audience(audience: str, note_audiences: Collection[str], people: PeopleView) -> str:
@@ -188,7 +196,7 @@ def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -
     if is_marked_attached(db, file):
         return True
     # Earlier programs wrote no such field.
-    if imported_together(db, file, note):
+    if were_imported_together(db, file, note):
         return True
     # In a followed folder, a pasted picture stops changing, and is imported, before its note.
     is_picture = item.payload is not None and item.payload.type.startswith("image/")

@@ -14,8 +14,8 @@ from pknd.formats.capture.parsed_content import CaptureError, ItemKind, ParsedCo
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import NO_FEED_ENTRY, StoredRecord, get_row
+from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.lookup import NO_FEED_ENTRY, StoredRecord, get_by_rowid
 from pknd.storage.store.sources.feeds import feed_title
 
 _NOTE_TYPE = "text/markdown"
@@ -60,7 +60,9 @@ def find_own_bookmark(
         (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace").decode()),
     ).fetchall()
     bookmarks = [
-        stored for (row,) in rows if (stored := get_row(db, row)) is not None and _is_bookmark_of(stored, url)
+        stored
+        for (row,) in rows
+        if (stored := get_by_rowid(db, row)) is not None and _is_bookmark_of(stored, url)
     ]
     return next(
         (stored for stored in bookmarks if audience == (stored.record.audience or PUBLIC)),
@@ -88,7 +90,7 @@ def read_bookmark_note(db: sqlite3.Connection, files: BlockFiles, item: Item) ->
     if item.payload is None:
         return ""
     try:
-        return read_whole(db, files, item.payload).decode("utf-8", errors="replace")
+        return read_payload(db, files, item.payload).decode("utf-8", errors="replace")
     except (LookupError, ValueError, OriginalChanged) as error:
         raise DomainError(
             ErrorCode.UNREACHABLE,

@@ -37,13 +37,13 @@ from pknd.social.trust.former_readers import earlier_keys, key_holders
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, current_epoch
 from pknd.social.trust.view import PeopleView, is_in
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.former_members import is_held_item, takes_writer
-from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.recognised import stored_words, subject_of
+from pknd.storage.store.records.former_members import is_stored_item, needs_writer_role
+from pknd.storage.store.records.ingest import IngestOutcome, IngestStatus, ingest, scope_of
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.recognised import stored_words, version_of_part
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.versions import refresh_stale
+from pknd.storage.store.records.versions import refresh_stale_items
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.teams import known_circle
 from pknd.storage.store.sources.web_pages import page_of_version, saved_page
@@ -152,7 +152,7 @@ class Gate:
         """The records to announce after the commit."""
         self.has_changed_team = False
         # An earlier write may share the transaction.
-        refresh_stale(db, view.near)
+        refresh_stale_items(db, view.near)
 
     def admit(
         self, record: Record, preconditions: Iterable[Precondition], *, needs_admin: bool = False
@@ -167,7 +167,7 @@ class Gate:
         # A reader may still retract a remark, and a former member all that they wrote.
         if audience not in view.circles and not is_retraction:
             raise _not_a_member(audience)
-        if is_held_item(db, record.item) if is_retraction else takes_writer(db, record):
+        if is_stored_item(db, record.item) if is_retraction else needs_writer_role(db, record):
             check_writer(view, audience)
         if needs_admin and view.me not in view.circles[audience].admins:
             raise DomainError(ErrorCode.NOT_YOURS, "you are no longer an admin of its team", "ask one")
@@ -186,7 +186,7 @@ class Gate:
 
     def store(
         self, record: Record, *, use_older_keys: bool = False, readers_of: Cid | None = None
-    ) -> Outcome:
+    ) -> IngestOutcome:
         """Seal and store a record that has no payload."""
         if record.kind == DROP:
             self._copy_borrowed_content(record)
@@ -196,7 +196,7 @@ class Gate:
             db, wire_record, now=now, inner=None if wire_record is record else record, near=self._view.near
         )
         for copy in (self._seal_with_key(record, key) for key in keys):
-            if ingest(db, copy, now=now, inner=record).status is Status.ADDED:
+            if ingest(db, copy, now=now, inner=record).status is IngestStatus.ADDED:
                 self.to_announce.append(copy)
         return outcome
 
@@ -219,7 +219,7 @@ class Gate:
         """Repeat a file's recognised words if they expire sooner, or if newcomers read only this version."""
 
         def needs_copy(subject_id: Cid | None) -> bool:
-            subject = get(self._db, subject_id) if subject_id else None
+            subject = get_record(self._db, subject_id) if subject_id else None
             expires_sooner = subject is not None and subject.record.expires not in (None, version.expires)
             return expires_sooner or bool(self._find_past_key(version.audience or PUBLIC, subject_id))
 
@@ -227,7 +227,7 @@ class Gate:
 
     def _copy_words(self, version: Record, needs_copy: Callable[[Cid | None], bool]) -> None:
         parts = stored_words(self._db, version).parts
-        self.store_words(version, [part for part in parts if needs_copy(subject_of(self._db, part))])
+        self.store_words(version, [part for part in parts if needs_copy(version_of_part(self._db, part))])
 
     def _copy_borrowed_content(self, drop: Record) -> None:
         """Copy to the current version the web page or words that it borrows from one that may be erased."""
@@ -243,7 +243,7 @@ class Gate:
 
         Removed members have it as well. They get nothing under it, since only members may prove an epoch.
         """
-        stored = get(self._db, version) if version and name_in(audience) else None
+        stored = get_record(self._db, version) if version and name_in(audience) else None
         if stored is None or stored.scope == (current := self._current_key(audience).tag):
             return None
         holders = key_holders(self._db)
@@ -308,8 +308,8 @@ def _not_a_member(audience: str) -> DomainError:
     return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))
 
 
-def check_stored(outcome: Outcome, record: Record) -> None:
-    if outcome.status is Status.RETRACTED:
+def check_stored(outcome: IngestOutcome, record: Record) -> None:
+    if outcome.status is IngestStatus.RETRACTED:
         raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
     if outcome.reason == DEVICE_REMOVED:
         raise DomainError(
@@ -317,7 +317,7 @@ def check_stored(outcome: Outcome, record: Record) -> None:
             "this computer was removed from your devices",
             "stop pkn, and start it with --new-key",
         )
-    if outcome.status not in (Status.ADDED, Status.KNOWN):
+    if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
         raise DomainError(
             ErrorCode.CONFLICT,
             f"the store refused your {record.kind}: {outcome.reason or outcome.status}",

@@ -18,10 +18,10 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.remarks import REMARKS
+from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, source_at
 
@@ -83,13 +83,13 @@ def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], obj
 
 
 def same_remarks(db: sqlite3.Connection, item: Cid) -> Precondition:
-    query = f"SELECT id FROM record WHERE item = ? AND {REMARKS}"  # noqa: S608
+    query = f"SELECT id FROM record WHERE item = ? AND {IS_REMARK}"  # noqa: S608
     return same_result(db, lambda db: set(db.execute(query, (item,))))
 
 
 def no_new_links(db: sqlite3.Connection, file: Cid) -> Precondition:
     """Expect that no further item shows a file."""
-    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND head"  # noqa: S608
+    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND head"  # noqa: S608
     expected = set(db.execute(query, (file,)))
 
     def check(write_db: sqlite3.Connection) -> None:
@@ -119,11 +119,13 @@ def _check_item(
 ) -> None:
     current = state_of(db, item)
     if current.ended != ended or (had_heads and not current.heads):
-        if (new_item := new_item_of(db, item)) is None:
+        if (new_item := replacement_of(db, item)) is None:
             raise WriteConflict(
                 "it has just been deleted or moved", "publish your text as a new page or note"
             )
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_item)})
         raise WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
-    if (current.level, current.max_level) != levels or (current.max_level and base and get(db, base) is None):
+    if (current.level, current.max_level) != levels or (
+        current.max_level and base and get_record(db, base) is None
+    ):
         raise WriteConflict("words of it have just been erased")

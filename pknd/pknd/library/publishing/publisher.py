@@ -69,16 +69,16 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import (
-    IN_ROW_BYTES,
+    MAX_IN_ROW_BYTES,
     OwnFile,
+    attach_version_blocks,
     put_blocks,
-    put_files,
     put_own_file,
-    share_blocks,
+    register_block_files,
 )
-from pknd.storage.store.contents.copied_files import put_copy, write_copy
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.ingest import Outcome
+from pknd.storage.store.contents.copied_files import register_copied_file, write_file_blocks
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.ingest import IngestOutcome
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
@@ -255,7 +255,7 @@ class Publisher:
         [signed] = self.sign_all([draft])
         if signed.plan is None:
             return signed
-        large = {cid: block for cid, block in signed.plan.blocks if len(block) > IN_ROW_BYTES}
+        large = {cid: block for cid, block in signed.plan.blocks if len(block) > MAX_IN_ROW_BYTES}
         for cid, block in large.items():
             self._env.store.files.write(cid, block)
         plan = replace(
@@ -295,7 +295,9 @@ class Publisher:
             return self.sign_analysed(replace(draft, parsed=_with_text(draft.parsed, text)), analysis)
         body = with_mentions(body, parsed, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
-            body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
+            body = self._env.store.read_blocking(
+                lambda db: with_known_mentions(db, body, item, self.people.me)
+            )
         kind, extra = parsed.kind.value, draft.extra or None
         unsigned = UnsignedRecord(
             kind,
@@ -315,7 +317,9 @@ class Publisher:
         items = draft.fields.was if draft.item is None else (draft.item,)
         if not items or not (passages := find_legacy_comments(draft.parsed)):
             return False
-        return self._env.store.read_now(lambda db: was_hidden_by_user(db, passages, items, self.people.me))
+        return self._env.store.read_blocking(
+            lambda db: was_hidden_by_user(db, passages, items, self.people.me)
+        )
 
     async def commit(
         self,
@@ -323,7 +327,7 @@ class Publisher:
         *preconditions: Precondition,
         in_transaction: TransactionStep | None = None,
         on_refused: Callable[[SignedDraft, DomainError], None] | None = None,
-    ) -> list[tuple[Record, Outcome]]:
+    ) -> list[tuple[Record, IngestOutcome]]:
         """Store versions and then the other records in one transaction, and announce them. Return the others.
 
         The transaction first checks `preconditions`, the premises of each record, and the user's role. A
@@ -344,12 +348,12 @@ class Publisher:
         for plan in filter(None, (version.plan for version in versions)):
             # Write and sync large blocks in a separate thread, so as not to block the shared writer.
             for cid, block in plan.blocks:
-                if len(block) > IN_ROW_BYTES:
+                if len(block) > MAX_IN_ROW_BYTES:
                     await asyncio.to_thread(env.store.files.write, cid, block)
             if plan.needs_copy and plan.reference is not None:
-                await asyncio.to_thread(write_copy, env.store.files, _as_own_file(plan.reference))
+                await asyncio.to_thread(write_file_blocks, env.store.files, _as_own_file(plan.reference))
 
-        def work(db: sqlite3.Connection) -> tuple[Gate, list[tuple[Record, Outcome]]]:
+        def work(db: sqlite3.Connection) -> tuple[Gate, list[tuple[Record, IngestOutcome]]]:
             gate, admitted, stored = Gate(db, env, self.people), [], []
             for check in preconditions:
                 check(db)
@@ -440,23 +444,25 @@ class Publisher:
                 gate.store_web_page(version.record, page)
             inner = None if version.record.audience is None else version.record
             arrivals.append(
-                Arrival(gate.seal(version.record), inner, version.sketch, complete=version.plan is not None)
+                IncomingRecord(
+                    gate.seal(version.record), inner, version.sketch, complete=version.plan is not None
+                )
             )
         outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.near)
         blocks: list[tuple[Cid, bytes, int]] = []
         for version, outcome in zip(versions, outcomes, strict=True):
             check_stored(outcome, version.record)
             if version.blocks_on_disk and len(
-                put_files(db, files, version.blocks_on_disk, record=outcome.rowid)
+                register_block_files(db, files, version.blocks_on_disk, record=outcome.rowid)
             ) < len(version.blocks_on_disk):
                 raise WriteConflict("the store has just deleted its unused files")
             if version.plan is not None:
                 blocks += [(cid, block, outcome.rowid) for cid, block in version.plan.blocks]
                 if version.plan.same_as is not None:
-                    share_blocks(db, version.plan.same_as, record=outcome.rowid)
+                    attach_version_blocks(db, version.plan.same_as, record=outcome.rowid)
                 if (reference := version.plan.reference) is not None:
                     if version.plan.needs_copy:
-                        put_copy(db, files, _as_own_file(reference), record=outcome.rowid)
+                        register_copied_file(db, files, _as_own_file(reference), record=outcome.rowid)
                     else:
                         put_own_file(db, _as_own_file(reference), record=outcome.rowid)
         put_blocks(db, files, blocks)
@@ -504,7 +510,7 @@ class Publisher:
             new_body, text = add_links(db, replace(new_body, handle=handle_of(db, item)))
             return new_body, time, text
 
-        read = self._env.store.read_now
+        read = self._env.store.read_blocking
         if item is not None:
             return read(lambda db: complete_later_version(db, item))
         first_body = self._with_editors(body, draft, "")

@@ -23,7 +23,7 @@ from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import Filter, filter_clauses, get_row
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, get_by_rowid
 from pknd.storage.store.records.remarks import remarks_on
 
 _NOTE_EXCERPT_BYTES = 4096
@@ -51,7 +51,7 @@ class BookmarkList:
     ) -> Bookmarks:
         """List bookmarked URLs, newest or most popular first. Strangers' bookmarks do not count."""
         author = None if request.author is None else find_person(db, view, request.author)
-        record_filter = Filter(clean_tags(request.tags), author, ItemKind.BOOKMARK, now=now)
+        record_filter = ItemFilter(clean_tags(request.tags), author, ItemKind.BOOKMARK, now=now)
         matching = {row for row, _, _ in _select_rows(db, record_filter)}
         groups = [
             group
@@ -69,7 +69,7 @@ class BookmarkList:
     ) -> list[list[_BookmarkRow]]:
         people, new_cache = view.neighbours, WordDict[bytes, tuple[str | None, int]]()
         groups: dict[str, list[_BookmarkRow]] = defaultdict(list)
-        for row, cid, author in _select_rows(db, Filter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
+        for row, cid, author in _select_rows(db, ItemFilter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
             if author in people:
                 address, time = new_cache[cid] = self._address_cache.get(cid) or _address_and_date(db, row)
                 if address is not None:
@@ -86,7 +86,7 @@ class BookmarkList:
             newest.values(),
             key=lambda bookmark: (view.distances.get(bookmark.author, _FARTHEST_DISTANCE), bookmark),
         ):
-            stored = get_row(db, bookmark.row)
+            stored = get_by_rowid(db, bookmark.row)
             if stored is None or not isinstance(item := stored.record.body, Item):
                 continue
             items.append(item)
@@ -99,7 +99,7 @@ class BookmarkList:
                     audience=audience_label(view, stored.record.audience or PUBLIC),
                     tags=tuple(dict.fromkeys((*item.tags, *_added_tags(db, stored.record, view, now)))),
                     note=markdown_excerpt(
-                        read_text(db, self._files, stored, most=_NOTE_EXCERPT_BYTES) or "", item.title
+                        read_text(db, self._files, stored, max_bytes=_NOTE_EXCERPT_BYTES) or "", item.title
                     ),
                 )
             )
@@ -109,13 +109,13 @@ class BookmarkList:
         return Bookmark(items[0].url or "", title, excerpt, tuple(keepers))
 
 
-def _select_rows(db: sqlite3.Connection, record_filter: Filter) -> list[tuple[int, bytes, AuthorId]]:
+def _select_rows(db: sqlite3.Connection, record_filter: ItemFilter) -> list[tuple[int, bytes, AuthorId]]:
     clause, values = filter_clauses(record_filter)
     return db.execute(f"SELECT rowid, id, author FROM record WHERE {clause}", values).fetchall()  # noqa: S608
 
 
 def _address_and_date(db: sqlite3.Connection, row: int) -> tuple[str | None, int]:
-    stored = get_row(db, row)
+    stored = get_by_rowid(db, row)
     if stored is None:
         return None, 0
     record = stored.record

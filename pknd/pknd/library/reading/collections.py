@@ -41,10 +41,17 @@ from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.folder_names import readable_name
-from pknd.storage.store.records.folder_settings import setting_of, split_path
-from pknd.storage.store.records.lookup import Filter
-from pknd.storage.store.records.places import name_order, place_of
-from pknd.storage.store.records.trees import Child, Entry, TreeReader, Used, in_order, used_by
+from pknd.storage.store.records.folder_settings import folder_setting_of, split_path
+from pknd.storage.store.records.lookup import ItemFilter
+from pknd.storage.store.records.places import name_sort_key, place_of
+from pknd.storage.store.records.trees import (
+    Child,
+    FolderEntry,
+    ListsInUse,
+    TreeReader,
+    lists_in_use,
+    sort_children,
+)
 
 _TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _CACHE_LIFETIME_MS = 60_000
@@ -63,8 +70,8 @@ class FolderListing:
     has_more: bool
 
     @property
-    def entries(self) -> list[Entry]:
-        return [child for child in self.children if isinstance(child, Entry)]
+    def entries(self) -> list[FolderEntry]:
+        return [child for child in self.children if isinstance(child, FolderEntry)]
 
 
 @value_class
@@ -96,7 +103,7 @@ class Collections:
         self._publisher = publisher
         self.folders = Folders(env, publisher)
         self._listing_cache: tuple[object, _ListingCache] = None, {}
-        self._used_lists_cache: tuple[object, Used] = None, Used()
+        self._used_lists_cache: tuple[object, ListsInUse] = None, ListsInUse()
 
     def change_count(self) -> int:
         """Return a counter that grows whenever a folder tree may have changed, to invalidate caches."""
@@ -105,7 +112,7 @@ class Collections:
     def circle_names(self) -> list[str]:
         """List the names of the user's circles (teams), without reading the database."""
         view = self._publisher.people
-        return sorted((audience_label(view, circle) for circle in view.circles), key=name_order)
+        return sorted((audience_label(view, circle) for circle in view.circles), key=name_sort_key)
 
     def teams(self) -> list[TeamTree]:
         """List the user's circles with their sections, without reading the database.
@@ -118,19 +125,19 @@ class Collections:
         teams = [
             TeamTree(
                 name,
-                tuple(sorted((names[section.id] for section in view.sections_of(circle)), key=name_order)),
+                tuple(sorted((names[section.id] for section in view.sections_of(circle)), key=name_sort_key)),
                 read_only,
             )
             for circle, name in names.items()
             if followed_team(view.circles[circle]) not in names
         ]
-        return sorted(teams, key=lambda team: name_order(team.name))
+        return sorted(teams, key=lambda team: name_sort_key(team.name))
 
-    async def used_lists(self) -> Used:
+    async def used_lists(self) -> ListsInUse:
         """Tell which lists the sidebar needs. The answer lasts as long as the cached folders."""
         listings, me = self._cached_listings(), self._publisher.people.me
         if self._used_lists_cache[0] is not listings:
-            self._used_lists_cache = listings, await self._env.store.read(lambda db: used_by(db, me))
+            self._used_lists_cache = listings, await self._env.store.read(lambda db: lists_in_use(db, me))
         return self._used_lists_cache[1]
 
     async def list_folders(self, requests: Sequence[TreeRequest]) -> list[FolderListing | None]:
@@ -159,7 +166,7 @@ class Collections:
 
         def work(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
-            counts, totals = reader.counts(top), Counter[str]()
+            counts, totals = reader.item_counts(top), Counter[str]()
             if not counts and top != TOP:
                 raise no_such_folder_error(top)
             for path, count in counts.items():
@@ -176,7 +183,7 @@ class Collections:
                 )
                 subfolders = reader.folders(path) if path in parents else []
                 order = {
-                    child.key: index for index, child in enumerate(in_order([*own_entries, *subfolders]))
+                    child.key: index for index, child in enumerate(sort_children([*own_entries, *subfolders]))
                 }
                 entries.extend(self._as_tree_entry(entry, path, order[entry.key]) for entry in own_entries)
                 for folder in subfolders:
@@ -261,7 +268,7 @@ class Collections:
         """Read the title that was set for a folder, if any."""
         path = checked_folder(request.folder)
         return await self._env.store.read(
-            lambda db: setting_of(db, self._tree_reader(db, request).tree, path).title
+            lambda db: folder_setting_of(db, self._tree_reader(db, request).tree, path).title
         )
 
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
@@ -279,7 +286,7 @@ class Collections:
         moved = set(map(cid_text, plan.moved_items)).difference(unmoved.id for unmoved in unmoved_items)
         yield MoveSummary(plan.destination, len(moved), tuple(unmoved_items), tuple(notes))
 
-    def _as_tree_entry(self, entry: Entry, path: str, order: int) -> TreeEntry:
+    def _as_tree_entry(self, entry: FolderEntry, path: str, order: int) -> TreeEntry:
         audience = audience_label(self._publisher.people, entry.audience or PUBLIC)
         return TreeEntry(
             cid_text(entry.item),
@@ -332,7 +339,7 @@ class Collections:
         owner = None if audience in view.circles else view.me
         if request.author is not None:
             owner = find_person(db, view, request.author)
-        record_filter = Filter(
+        record_filter = ItemFilter(
             clean_tags(request.tags),
             None,
             request.kind,

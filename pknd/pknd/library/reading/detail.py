@@ -21,10 +21,10 @@ from pknd.library.versions.history import identify_commenter, identify_person
 from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.originals import lost_original
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.lookup import StoredRecord, notices_before
+from pknd.storage.store.contents.originals import lost_original_error
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, count_versions, writers_of
@@ -53,10 +53,10 @@ def detail_of(
         db, [head for head in item_state.heads if head not in item_state.readable_versions]
     )
     awaited_authors = dict.fromkeys(version.record.author for version in unreadable_heads)
-    text = read_text(db, files, stored, most=SHOWN_TEXT_BYTES)
+    text = read_text(db, files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES)
     outgoing = connections.outgoing(db, record, text)
     incoming = connections.incoming(db, record.item_id, page or 1)
-    remarks = remarks_on(db, record.item_id, now=now, comments=False)
+    remarks = remarks_on(db, record.item_id, now=now, with_comments=False)
     discussion = read_comment_page(db, stored, view, page, now=now)
     contributors = {author: identify_person(view, author) for author in writers_of(db, record.item_id)}
     for suggestion in discussion.accepted:
@@ -66,7 +66,7 @@ def detail_of(
     elif text is None:
         text_state = TextState.UNREACHABLE
     else:
-        text_state = TextState.CUT if item.payload.size > SHOWN_TEXT_BYTES else TextState.WHOLE
+        text_state = TextState.CUT if item.payload.size > MAX_SHOWN_TEXT_BYTES else TextState.WHOLE
     web_page = saved_page(db, record)
     return ItemDetail(
         id=summary.id,
@@ -137,11 +137,11 @@ def detail_of(
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=incoming.cuttings,
         annexes=incoming.annexes,
-        moved_to=cid_text(new_item) if (new_item := new_item_of(db, record.item_id)) else None,
-        earlier=tuple(cid_text(notice.record.id) for notice in notices_before(db, record.item_id)),
+        moved_to=cid_text(new_item) if (new_item := replacement_of(db, record.item_id)) else None,
+        earlier=tuple(cid_text(notice.record.id) for notice in earlier_notices(db, record.item_id)),
         joint=item_state.owner == view.me and has_other_authors(db, view, item_state),
         cut_from=describe_origin(db, item, view),
-        lost_original=str(lost) if (lost := lost_original(db, stored.rowid)) is not None else None,
+        lost_original=str(lost) if (lost := lost_original_error(db, stored.rowid)) is not None else None,
         tags_by=describe_tags(remarks.taggings, view),
         shares=describe_shares(remarks.shares, view),
     )

@@ -35,14 +35,14 @@ from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
-from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.lookup import VISIBLE, Filter
-from pknd.storage.store.records.places import BLANK_FRONT_NAME, is_blank_front
+from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.lookup import VISIBLE, ItemFilter
+from pknd.storage.store.records.places import BLANK_FRONT_NAME, is_blank_front_page
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
-from pknd.storage.store.rows import parts
+from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.source_files import sources_of
 
 MAX_FOLDER_NAME_CHARS = 100
@@ -179,7 +179,7 @@ class Folders:
             ]
 
         store, publisher = self._env.store, self._publisher
-        for number, items in enumerate(parts(list(placements), _RECORDS_PER_COMMIT)):
+        for number, items in enumerate(slice_into_batches(list(placements), _RECORDS_PER_COMMIT)):
             yield Progress(number * _RECORDS_PER_COMMIT, len(placements))
             await publisher.commit_plan(partial(draft_placements, items=items))
             for unmoved in await store.read(partial(find_unmoved, items=items)):
@@ -215,13 +215,14 @@ class Folders:
             staying,
             sorted(linking_titles.values()),
             pages=sum(
-                state.kind != "file" and not is_blank_front(db, state.item) for state in to_trash.values()
+                state.kind != "file" and not is_blank_front_page(db, state.item)
+                for state in to_trash.values()
             ),
             files=sum(state.kind == "file" for state in to_trash.values()),
             with_sign_offs=sum(bool(sign_offs_on(db, item)) for item in to_trash),
             pins_and_templates=sum(
                 any(
-                    setting_of(db, tree, f"{mark}/{cid_text(item)}").title
+                    folder_setting_of(db, tree, f"{mark}/{cid_text(item)}").title
                     for mark in (PINS_FOLDER, TEMPLATES_FOLDER)
                 )
                 for item in to_trash
@@ -242,7 +243,7 @@ class Folders:
 
     def _describe_trashed(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
         view, first = self._publisher.people, state_of(db, items[-1])
-        contents = [item for item in reversed(items) if not is_blank_front(db, item)]
+        contents = [item for item in reversed(items) if not is_blank_front_page(db, item)]
         is_file_query = (
             "SELECT kind = 'file' FROM record WHERE rowid = (SELECT record FROM item_state WHERE item = ?)"
         )
@@ -268,8 +269,8 @@ class Folders:
     def _tree_reader(self, db: sqlite3.Connection, tree: str) -> TreeReader:
         view, now = self._publisher.people, self._env.now()
         if tree == OWN_TREE:
-            return TreeReader(db, Filter(now=now), view.me, view.circles)
-        return TreeReader(db, Filter(audience=tree, now=now), None)
+            return TreeReader(db, ItemFilter(now=now), view.me, view.circles)
+        return TreeReader(db, ItemFilter(audience=tree, now=now), None)
 
 
 def _as_unmoved(state: ItemState, reason: str) -> UnmovedItem:
@@ -278,6 +279,6 @@ def _as_unmoved(state: ItemState, reason: str) -> UnmovedItem:
 
 def _linking_page_titles(db: sqlite3.Connection, item: Cid, to_trash: Container[Cid]) -> dict[Cid, str]:
     """Find the titles of the pages that stay and link to an item."""
-    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
+    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
     pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in to_trash)
     return {state.item: state.text_merge.title for state in pages if state.heads and not state.is_attached}

@@ -24,7 +24,7 @@ def find_embedding_note(db: sqlite3.Connection, item: Cid) -> StoredRecord | Non
     place = place_of(db, item)
     if place is None or not place.is_attached:
         return None
-    notes = backlinks(db, item, most=_MAX_LINKING_NOTES)
+    notes = backlinks(db, item, limit=_MAX_LINKING_NOTES)
     return min(notes, key=lambda note: note.record.author != place.owner, default=None)
 
 

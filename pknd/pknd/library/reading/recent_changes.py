@@ -24,10 +24,17 @@ from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get, get_row
-from pknd.storage.store.records.places import IS_BLANK_FRONT, IS_IMPORTED, is_blank_front
+from pknd.storage.store.records.lookup import (
+    ITEM_KIND_LIST,
+    ItemFilter,
+    decode_stored,
+    filter_clauses,
+    get_by_rowid,
+    get_record,
+)
+from pknd.storage.store.records.places import IS_BLANK_FRONT, IS_IMPORTED, is_blank_front_page
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import outside_of
+from pknd.storage.store.records.trees import exclude_circles_clause
 
 ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
 IMPORTED = "imported"
@@ -83,14 +90,14 @@ def list_recent_changes(
     if isinstance(collection, bytes):
         excluded_circles = view.circles if collection == view.me else ()
         in_collection, values = (
-            f"owner = ? AND folder NOT NULL{outside_of(excluded_circles)}",
+            f"owner = ? AND folder NOT NULL{exclude_circles_clause(excluded_circles)}",
             [collection, *excluded_circles],
         )
     else:
         in_collection, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
     # Nobody's key is empty, so without `since` the user's own changes count too.
     news_values = [-1, b""] if since is None else [since, view.me]
-    is_visible, visible_values = filter_clauses(Filter(now=now))
+    is_visible, visible_values = filter_clauses(ItemFilter(now=now))
     # An edit stays news, even if its folder has been in the trash since.
     is_single_item = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
     # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
@@ -152,7 +159,7 @@ def _describe_batch(
     db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str
 ) -> Change | None:
     """Describe a batch by the last of its records to arrive."""
-    if (stored := get_row(db, row)) is None:
+    if (stored := get_by_rowid(db, row)) is None:
         return None
     record, state = stored.record, state_of(db, stored.record.item_id)
     action = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
@@ -220,7 +227,7 @@ def _latest_records(
         " ORDER BY time > ?, time DESC, id DESC LIMIT ?) ORDER BY time > ?, time DESC, id DESC",
         (item, value, max_time, limit, max_time),
     )
-    return [decoded(block) for (block,) in rows]
+    return [decode_stored(block) for (block,) in rows]
 
 
 def _summarise_records(
@@ -254,7 +261,7 @@ def _summarise_records(
         action, action_records = MOVED, moves
     if not action_records:
         return None
-    lead = get(db, state.main_head) if action == ADDED and state.main_head else None
+    lead = get_record(db, state.main_head) if action == ADDED and state.main_head else None
     people = dict.fromkeys(record.author for record in action_records)
     return Change(
         cid_text(state.item),
@@ -266,7 +273,7 @@ def _summarise_records(
         action_records[0].time,
         bool(moves),
         local_excerpt(db, lead) if lead else "",
-        blank_front_pages=int(is_blank_front(db, state.item)),
+        blank_front_pages=int(is_blank_front_page(db, state.item)),
         is_question=state.kind == "question",
         speaker=speaker_of(db, lead.record) if lead else None,
     )
@@ -280,7 +287,7 @@ def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a record is an edit. Older releases also wrote a version for a move, which is no edit."""
     if not isinstance(new := record.body, Item):
         return False
-    previous = get(db, record.replaces[0]) if record.replaces else None
+    previous = get_record(db, record.replaces[0]) if record.replaces else None
     old = previous and previous.record.body
     if not isinstance(old, Item) or old.path == new.path:
         return True

@@ -26,12 +26,12 @@ from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.folder_settings import setting_of, settings_in
-from pknd.storage.store.records.lookup import Filter, filter_clauses, get_row
-from pknd.storage.store.records.places import key_path
-from pknd.storage.store.records.states import OF_ITEM, state_of
-from pknd.storage.store.settings import SHELF
+from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.folder_settings import folder_setting_of, subfolder_settings
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, get_by_rowid
+from pknd.storage.store.records.places import path_of_folder_key
+from pknd.storage.store.records.states import STATE_OF_ITEM, state_of
+from pknd.storage.store.settings import FAVOURITES_AND_RECENT
 
 PINS_FOLDER, TEMPLATES_FOLDER = "/.pinned", "/.templates"
 """An item is a pin or template while the folder `<path>/<item id>` has a title (SPEC, Pages, The tree)."""
@@ -113,13 +113,13 @@ class Shelf:
 
         def work(db: sqlite3.Connection) -> Marks:
             is_favourite = cid in favourites or any(
-                present_id(db, favourite) == cid for favourite in favourites
+                current_item_id(db, favourite) == cid for favourite in favourites
             )
             circle = state_of(db, cid).circle
             if circle is None or circle not in view.circles:
                 return Marks(item, is_favourite)
-            is_pinned = bool(setting_of(db, circle, f"{PINS_FOLDER}/{item}").title)
-            is_template = bool(setting_of(db, circle, f"{TEMPLATES_FOLDER}/{item}").title)
+            is_pinned = bool(folder_setting_of(db, circle, f"{PINS_FOLDER}/{item}").title)
+            is_template = bool(folder_setting_of(db, circle, f"{TEMPLATES_FOLDER}/{item}").title)
             pins_in = None if only_reads(view, circle) else audience_label(view, circle)
             return Marks(item, is_favourite, is_pinned, is_template, pins_in)
 
@@ -131,7 +131,7 @@ class Shelf:
         item = await self._env.store.read(lambda db: find_item(db, ref).record.item_id)
 
         def work(db: sqlite3.Connection) -> list[Cid]:
-            others = [favourite for favourite in state.favourites if present_id(db, favourite) != item]
+            others = [favourite for favourite in state.favourites if current_item_id(db, favourite) != item]
             if enabled and len(others) >= MAX_FAVOURITES:
                 # Until now they were kept, since a page can come back from the trash.
                 others = [favourite for favourite in others if self._read_items(db, [favourite])]
@@ -206,7 +206,7 @@ class Shelf:
     def _read_marked(self, db: sqlite3.Connection, circle: str, mark_folder: str) -> list[Shelved]:
         ids = []
         for name, setting in sorted(
-            settings_in(db, circle, mark_folder).items(), key=lambda pair: pair[1].titled
+            subfolder_settings(db, circle, mark_folder).items(), key=lambda pair: pair[1].title_time
         ):
             with suppress(ValueError):
                 ids += [parse_cid(name)] if setting.title else []
@@ -222,25 +222,25 @@ class Shelf:
     def _read_items(self, db: sqlite3.Connection, items: Iterable[Cid]) -> list[Shelved]:
         """Load `items`, except any that are deleted, in the trash, or in a circle that the user has left."""
         view, pages = self._publisher.people, {}
-        clause, values = filter_clauses(Filter(now=self._env.now()))
+        clause, values = filter_clauses(ItemFilter(now=self._env.now()))
         columns = "record.item, title, kind, circle, audience, folder, record.rowid"
-        query = f"SELECT {columns} FROM {OF_ITEM} AND live AND {clause}"  # noqa: S608
+        query = f"SELECT {columns} FROM {STATE_OF_ITEM} AND live AND {clause}"  # noqa: S608
         for cid in items:
             row = db.execute(query, (cid, *values)).fetchone()
-            row = row or db.execute(query, (present_id(db, cid), *values)).fetchone()
+            row = row or db.execute(query, (current_item_id(db, cid), *values)).fetchone()
             if row is not None and (row[3] is None or row[3] in view.circles):
                 item, title, kind, _, audience, folder, rowid = row
-                label, path = audience_label(view, audience or PUBLIC), key_path(folder or TOP)
-                excerpt = local_excerpt(db, stored) if (stored := get_row(db, rowid)) else ""
+                label, path = audience_label(view, audience or PUBLIC), path_of_folder_key(folder or TOP)
+                excerpt = local_excerpt(db, stored) if (stored := get_by_rowid(db, rowid)) else ""
                 pages[item] = Shelved(cid_text(item), title, kind, label, path, excerpt)
         return list(pages.values())
 
     async def _load_state(self) -> _ShelfState:
         if self._state is None:
-            stored = await self._env.store.read(SHELF.get)
+            stored = await self._env.store.read(FAVOURITES_AND_RECENT.get)
             self._state = self._state or _ShelfState(**(stored or {}))
         return self._state
 
     async def _save(self, state: _ShelfState) -> None:
         data = asdict(state)
-        await self._env.store.write(lambda db: SHELF.put(db, data), quiet=True)
+        await self._env.store.write(lambda db: FAVOURITES_AND_RECENT.put(db, data), quiet=True)

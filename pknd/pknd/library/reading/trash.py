@@ -13,11 +13,11 @@ from pkn_protocol.records.places import read_placement
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
-from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
-from pknd.storage.store.records.places import FRONT_NAMES, folder_key
+from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.lookup import COLUMNS, get_record, stored_from_row
+from pknd.storage.store.records.places import FRONT_PAGE_NAMES, folder_key
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import AFTER_FRONTS, Folder
+from pknd.storage.store.records.trees import AFTER_FRONT_PAGES, Folder
 
 
 def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
@@ -35,16 +35,16 @@ def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[obj
 
 def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
     """Find the folder with which an item went to the trash. Its front page is there too."""
-    trash_record, ancestors = get(db, Cid(state.trash.id)), trail(state.path or TOP)
+    trash_record, ancestors = get_record(db, Cid(state.trash.id)), trail(state.path or TOP)
     depth = (read_placement(trash_record.record).below if trash_record else 0) or 0
     path = ancestors[max(len(ancestors) - 1 - depth, 0)]
     front_titles = db.execute(
         "SELECT title FROM item_state WHERE circle IS ? AND folder = ? AND position < ?"
         " AND batch = (SELECT batch FROM item_state WHERE item = ?) ORDER BY position",
-        (state.circle, folder_key(path), AFTER_FRONTS, state.item),
+        (state.circle, folder_key(path), AFTER_FRONT_PAGES, state.item),
     )
-    title = next((title for (title,) in front_titles if title.casefold() not in FRONT_NAMES), "")
-    return Folder(path, setting_of(db, state.circle or OWN_TREE, path).title or title)
+    title = next((title for (title,) in front_titles if title.casefold() not in FRONT_PAGE_NAMES), "")
+    return Folder(path, folder_setting_of(db, state.circle or OWN_TREE, path).title or title)
 
 
 def list_trash(
@@ -66,7 +66,7 @@ def list_trash(
         (*values, with_folders, *(before or (2**62, 0)), limit + 1),
     ).fetchall()
     items, cursor = [], None
-    for stored in map(held_of_row, rows[:limit]):
+    for stored in map(stored_from_row, rows[:limit]):
         state = state_of(db, stored.record.item_id)
         summary = summary_of(db, stored, view, holders)
         items.append(replace(summary, trashed=state.trash.time, trashed_by=who_trashed(state, view)))

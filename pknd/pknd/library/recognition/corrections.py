@@ -21,7 +21,7 @@ from pknd.library.references import find_with_state
 from pknd.library.remarks.service import check_no_secret
 from pknd.library.versions.editors import may_correct
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
@@ -92,6 +92,6 @@ class Corrections:
             for part in words.replaced_parts
             if part.id and any(wrong.search(text) for _, text in part.paragraphs)
         }
-        own_ids = [cid for cid in ids if (part := get(db, cid)) and part.record.author == view.me]
+        own_ids = [cid for cid in ids if (part := get_record(db, cid)) and part.record.author == view.me]
         drafts += [retraction_draft(state.audience, cid) for cid in own_ids]
         return Corrected(cid_text(state.item), sum(match_counts.values())), drafts

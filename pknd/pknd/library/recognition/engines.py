@@ -76,7 +76,7 @@ class RecognitionEngines:
         return await self._in_thread(self._find_tesseract)
 
     def _find_tesseract(self) -> Tesseract:
-        languages = self._config().scan_languages or self._store.read_now(self._choose_languages)
+        languages = self._config().scan_languages or self._store.read_blocking(self._choose_languages)
         self._tesseract = Tesseract(self._runner, self._reader, languages)
         return self._tesseract
 

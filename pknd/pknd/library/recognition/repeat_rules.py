@@ -19,9 +19,9 @@ from pknd.library.links.companion_files import companion_files, is_transcript
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
-from pknd.storage.store.records.recognised import has_content_of, stored_words
-from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
+from pknd.storage.store.records.recognised import has_same_content, stored_words
+from pknd.storage.store.records.versions import state_records_of
 
 ERASED_MESSAGE = "an admin has erased words or comments of it, so only a new upload is recognised"
 NEEDS_CONSENT_MESSAGE = (
@@ -37,7 +37,9 @@ def _may_erase_words(drop: Drop) -> bool:
 
 def _versions_with_same_content(db: sqlite3.Connection, version: Record) -> list[StoredRecord]:
     return [
-        stored for stored in records_of(db, version.item_id) if has_content_of(db, stored.record.id, version)
+        stored
+        for stored in state_records_of(db, version.item_id)
+        if has_same_content(db, stored.record.id, version)
     ]
 
 
@@ -51,7 +53,7 @@ def may_have_erased_words(db: sqlite3.Connection, version: Record) -> bool:
     """Tell whether recognised words of a content may have been erased. No record says which were."""
     if any(part.erasures for part in stored_words(db, version).parts):
         return True
-    if has_content_of(db, version.item_id, version) and _was_erased_before_move(db, version.item_id):
+    if has_same_content(db, version.item_id, version) and _was_erased_before_move(db, version.item_id):
         return True
     drops = list(filter(_may_erase_words, drops_of(db, version.item_id)))
     version_times = (
@@ -95,7 +97,7 @@ class TeamErasures:
     @cached_property
     def _drops(self) -> list[StoredRecord]:
         query = f"SELECT {COLUMNS} FROM record WHERE kind = ? AND understood AND instr(audience, '/')"  # noqa: S608
-        drops = map(held_of_row, self._db.execute(query, (DROP,)))
+        drops = map(stored_from_row, self._db.execute(query, (DROP,)))
         return [drop for drop in drops if _may_erase_words(read_drop(drop.record))]
 
     @property
@@ -105,9 +107,9 @@ class TeamErasures:
 
     def digest_after(self, version: Record) -> bytes:
         """Make a digest of the erasures that may be later than a file; empty if there are none."""
-        first = get(self._db, version.item_id)
+        first = get_record(self._db, version.item_id)
         earlier = [
-            get(self._db, earlier_id) for earlier_id in body_of(first.record if first else version).was
+            get_record(self._db, earlier_id) for earlier_id in body_of(first.record if first else version).was
         ]
         if None in earlier:
             # A moved file does not tell its age, or the team that it came from.
@@ -125,7 +127,9 @@ class TeamErasures:
         drops = [drop for drop in self._drops if self._team_of(drop.record) == self._team_of(version)]
         # A dropped predecessor may have had the same content.
         earlier = [
-            get(self._db, earlier_id) for stored in same_content for earlier_id in stored.record.replaces
+            get_record(self._db, earlier_id)
+            for stored in same_content
+            for earlier_id in stored.record.replaces
         ]
         return (
             all(stored.record.item for stored in same_content)

@@ -34,7 +34,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents import recognition as queue
-from pknd.storage.store.records.lookup import get, get_row
+from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.recognised import stored_words
 
 if TYPE_CHECKING:
@@ -79,10 +79,10 @@ class RecognitionService:
         )
         await self._session.run()
 
-    def _queue_scope(self) -> queue.Scope:
+    def _queue_scope(self) -> queue.RecognitionScope:
         view = self._publisher.people
         teams = [team for team in view.circles if not (only_reads(view, team) or view.due.get(team))]
-        return queue.Scope(self._env.keys.device, teams, self._config.config.recognise == TEAM)
+        return queue.RecognitionScope(self._env.keys.device, teams, self._config.config.recognise == TEAM)
 
     async def state(self) -> RecognitionState:
         setting, session, scope = self._config.config.recognise, self._session, self._queue_scope()
@@ -90,17 +90,17 @@ class RecognitionService:
             return RecognitionState(OFF)
 
         def read(db: sqlite3.Connection) -> tuple[list[int], int, tuple[UnrecognisedFile, ...]]:
-            problems = queue.problems(db, scope)
+            problems = queue.list_problems(db, scope)
             listed_files = (
                 (stored.record, problem)
                 for row, problem in problems[:_MAX_LISTED_FILES]
-                if (stored := get_row(db, row))
+                if (stored := get_by_rowid(db, row))
             )
             failed = tuple(
                 UnrecognisedFile(cid_text(version.item_id), body_of(version).title, reason)
                 for version, reason in listed_files
             )
-            return queue.progress(db, scope), len(problems), failed
+            return queue.count_progress(db, scope), len(problems), failed
 
         (
             (done, total, awaiting_content, without_words, offered),
@@ -149,7 +149,7 @@ class RecognitionService:
             if request.item and not (rows := [*{find_item(db, request.item).rowid}.intersection(rows)]):
                 hint = "name a current scan, picture or recording that the setting recognise covers"
                 raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
-            for stored in filter(None, (get_row(db, row) for row in rows)):
+            for stored in filter(None, (get_by_rowid(db, row) for row in rows)):
                 version, title = stored.record, repr(body_of(stored.record).title)
                 words, later_erasures = stored_words(db, version), erasures.digest_after(version)
                 may_be_worse = missing_pack and words.paragraphs and recognition_kind_of(version) == SCAN
@@ -172,8 +172,8 @@ class RecognitionService:
             return erasures.digest
 
         warning_id = await store.read(plan)
-        await store.write(lambda db: queue.ask_again(db, to_queue, closed_offers))
-        store.changes.tell(Topic.FILE_USES)
+        await store.write(lambda db: queue.requeue_versions(db, to_queue, closed_offers))
+        store.changes.notify(Topic.FILE_USES)
         notices = {
             template: template.format(
                 files=count(len(file_titles), "file"),
@@ -196,7 +196,7 @@ class RecognitionService:
         scope = self._queue_scope()
 
         def read(db: sqlite3.Connection) -> bool:
-            stored = get(db, parse_cid(version))
+            stored = get_record(db, parse_cid(version))
             if stored is None or not queue.is_queued(db, stored, scope):
                 return False
             return repeat_refusal_reason(db, stored, stored_words(db, stored.record)) is None

@@ -48,7 +48,7 @@ from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import StoredRecord, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import state_of
 
@@ -79,7 +79,7 @@ class RecognitionSession:
         config: Callable[[], Config],
         publisher: Publisher,
         contents: ContentReader,
-        scope: Callable[[], queue.Scope],
+        scope: Callable[[], queue.RecognitionScope],
     ) -> None:
         self._env, self._store, self._publisher = env, env.store, publisher
         self._contents, self._scope = contents, scope
@@ -115,7 +115,7 @@ class RecognitionSession:
         store, scope, now = self._store, self._scope(), self._env.monotonic()
         if self._seen_change_count != (change_count := store.changes.count(*_WAKEUP_TOPICS)):
             self._seen_change_count = change_count
-            while new_files := await store.read(partial(queue.new_files, scope=scope)):
+            while new_files := await store.read(partial(queue.list_unqueued_files, scope=scope)):
                 await store.write(partial(queue.enqueue, files=new_files))
         self._paused_until = paused = {key: end for key, end in self._paused_until.items() if end > now}
         kinds, paused_rows = {SCAN, SPEECH} - paused.keys(), [key for key in paused if isinstance(key, int)]
@@ -142,7 +142,7 @@ class RecognitionSession:
         try:
             # An upgrade and another engine offer all files, since SQL cannot tell which a request refuses.
             if await self._store.write(
-                partial(queue.note_engines, names=engine_names, lacking=missing_packs)
+                partial(queue.record_engines, names=engine_names, missing_packs=missing_packs)
             ):
                 refused = await self._store.read(self._find_refused_offers)
                 await self._store.write(partial(queue.withdraw_offers, versions=refused))
@@ -152,7 +152,7 @@ class RecognitionSession:
 
     def _find_refused_offers(self, db: sqlite3.Connection) -> dict[Cid, bool]:
         """List the offered versions that a request would refuse, and whether each has a transcript."""
-        files = (get_row(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
+        files = (get_by_rowid(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
         return {
             file.record.id: has_transcript(db, file)
             for file in files
@@ -167,7 +167,7 @@ class RecognitionSession:
 
     async def _process_file(self, file: StoredRecord) -> None:
         kind = recognition_kind_of(file.record) or SCAN
-        job, empty_reason = await self._store.read(partial(queue.job_of, held=file)), None
+        job, empty_reason = await self._store.read(partial(queue.read_job, version=file)), None
         needs_consent = False
         try:
             problem, empty_reason = await self._recognise(file, job)
@@ -204,7 +204,7 @@ class RecognitionSession:
                 self._back_off(kind, _MAX_FILE_BACKOFF_SECONDS)
                 return
             # A role can change back, and a removal be finished. Until then the queue passes over the file.
-            if not await self._store.read(partial(queue.is_in_scope, held=file, scope=self._scope())):
+            if not await self._store.read(partial(queue.is_in_scope, version=file, scope=self._scope())):
                 return
             problem = error.message
         except Exception as error:  # A bug must not stop the queue at this file.
@@ -215,7 +215,7 @@ class RecognitionSession:
         if problem is not None:
             log.event("recognition.failed", LogLevel.INFO, item=cid_text(file.record.item_id), why=problem)
         job = job._replace(problem=problem, no_words=empty_reason)
-        await self._store.write(partial(queue.note_outcome, held=file, job=job, offer=needs_consent))
+        await self._store.write(partial(queue.finish_job, version=file, job=job, offer=needs_consent))
 
     async def _recognise(
         self, file: StoredRecord, job: queue.RecognitionJob
@@ -290,7 +290,7 @@ class RecognitionSession:
         if problems:
             return problems[0] + (f" ({len(problems):,} such pages)" if problems[1:] else ""), None
         words, embedded_text = await self._store.read(
-            lambda db: (stored_words(db, version), document_text(db, file.rowid, most=1))
+            lambda db: (stored_words(db, version), document_text(db, file.rowid, max_bytes=1))
         )
         if (
             words.has_gaps

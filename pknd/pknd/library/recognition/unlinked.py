@@ -13,7 +13,7 @@ from pknd.library.publishing.attachments import is_only_attached
 from pknd.library.versions.item_text import read_merged_text
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.index.file_uses import is_unlinked, put_use, stale_files
+from pknd.storage.store.index.file_uses import is_unlinked, put_link_check, stale_files
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.lookup import StoredRecord, backlinks
 from pknd.storage.store.records.recognised import reindex_file
@@ -52,11 +52,11 @@ def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
             keys, has_no_links = {page.record.item_id} if page else _recheck_keys(db, file), page is None
         if has_no_links != is_unlinked(db, file):
             reindex_file(db, file, has_lost_words=has_no_links)
-        put_use(db, file, keys, unlinked=has_no_links)
+        put_link_check(db, file, keys, unlinked=has_no_links)
 
 
 def _find_linking_versions(db: sqlite3.Connection, file: Cid) -> Iterator[StoredRecord]:
-    yield from backlinks(db, file, most=_MAX_LINKING_VERSIONS)
+    yield from backlinks(db, file, limit=_MAX_LINKING_VERSIONS)
     yield from backlinks_by_name(db, file, limit=_MAX_LINKING_VERSIONS)
 
 

@@ -26,7 +26,7 @@ from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.repeat_rules import may_have_erased_words, uncorrected_ranges
-from pknd.storage.store.records.recognised import has_room, stored_words
+from pknd.storage.store.records.recognised import has_room_for_parts, stored_words
 
 
 async def write_words(
@@ -126,7 +126,7 @@ async def replace_words(
     def check_unchanged(db: sqlite3.Connection) -> None:
         if stored_words(db, version) != old_words:
             raise WriteConflict
-        if not has_room(db, version.item_id, len(parts)):
+        if not has_room_for_parts(db, version.item_id, len(parts)):
             raise FileFailed("it has too many words for a further reading")
 
     if parts:

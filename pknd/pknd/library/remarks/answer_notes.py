@@ -20,9 +20,9 @@ from pknd.library.remarks.onward import read_other_side
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import readers_in_words
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import comment_with, has_ended, kept_copies, read_side
+from pknd.storage.store.records.conversations import enclosing_comment, has_ended, kept_notes, read_side
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 
 KEPT_NOTE_AUDIENCES = ("circle", "trusted")
@@ -37,7 +37,7 @@ def describe_answer_note(
     post = answer.post
     if note is None:
         return None
-    kept_copy = next((copy for copy in kept_copies(db, note, side.owner) if copy.head and copy.shown), None)
+    kept_copy = next((copy for copy in kept_notes(db, note, side.owner) if copy.head and copy.shown), None)
     readable = _find_enclosure(db, post) or kept_copy
     if readable is not None:
         return AnswerNote(
@@ -100,7 +100,7 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
     if not (is_enclosure(version) or is_kept_note(version)):
         return None
     # Release 0.7 named the writer only in the comment.
-    comment = None if item.speaker else comment_with(db, version.item_id, version.author)
+    comment = None if item.speaker else enclosing_comment(db, version.item_id, version.author)
     return comment.body.speaker if comment and isinstance(comment.body, Comment) else item.speaker
 
 
@@ -112,21 +112,21 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     speaker = speaker_of(db, version)
     sender = owner_of(db, version.item_id) or version.author
     if is_kept_note(version):
-        answer = comment_with(db, item.links[0]) if item.links else None
+        answer = enclosing_comment(db, item.links[0]) if item.links else None
     else:
-        answer = comment_with(db, version.item_id, sender)
+        answer = enclosing_comment(db, version.item_id, sender)
     question = current_version(db, answer.item_id) if answer else None
     writer = speaker or _display_name(view, sender)
     carrier = _display_name(view, sender) if speaker else None
     if answer is None or question is None:
         return NoteOrigin(writer, carrier, kept=is_kept_note(version))
-    other_party = read_other_side(db, view, question.record, name_of(answer))
+    other_party = read_other_side(db, view, question.record, first_version_id(answer))
     can_reply = answer.author != view.me and not (speaker and other_party and other_party.problem)
     return NoteOrigin(
         writer,
         carrier,
         cid_text(answer.item_id),
-        cid_text(name_of(answer)),
+        cid_text(first_version_id(answer)),
         kept=is_kept_note(version),
         reply_name=writer if can_reply else None,
     )
@@ -134,7 +134,7 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
 
 def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
     """Tell the writer of a sent note that an edit does not reach its copies."""
-    comment = comment_with(db, version.item_id, view.me) if is_enclosure(version) else None
+    comment = enclosing_comment(db, version.item_id, view.me) if is_enclosure(version) else None
     if comment is None or not isinstance(comment.body, Comment):
         return ()
     question = current_version(db, comment.item_id)
@@ -171,7 +171,7 @@ def warn_of_lost_notes(
         is_for_me = side.owner == view.me and side.referral is None and answer.post.author != view.me
         advice = "; to keep it, make a private copy first" if is_for_me else ""
         yield f"{_note_label(db, view, side, answer)} {deletion_text}{advice}"
-        for kept_copy in kept_copies(db, answer.enclosure, side.owner):
+        for kept_copy in kept_notes(db, answer.enclosure, side.owner):
             yield _describe_kept_deletion(view, side, kept_copy, deletion_text)
 
 
@@ -188,7 +188,7 @@ def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: C
 
 def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
     """Say whether a note goes with some records. A referral ends with the version that it quotes."""
-    if answer.post.comment_id in map(name_of, (record for record in dropped if not record.is_item)):
+    if answer.post.comment_id in map(first_version_id, (record for record in dropped if not record.is_item)):
         return "is deleted too"
     versions = {record.id for record in dropped if record.is_item}
     if not versions or answer.carrier is None or side.referral is not None:

@@ -17,9 +17,9 @@ from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.suggestions import decisions_on, mark_of
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.comment_lists import CommentList
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.overview import CommentList
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.remarks import first_version_id
 
 _MAX_EXTRA_COMMENTS = 2 * PAGE_LENGTH
 """Limit on the comments added from other pages to complete threads. Parents and replies count separately."""
@@ -46,9 +46,9 @@ def read_comment_page(
     if not (count := comment_list.count()):
         return CommentPage((), 0, ())
     comments = (
-        comment_list.part((page - 1) * PAGE_LENGTH, PAGE_LENGTH)
+        comment_list.read_page((page - 1) * PAGE_LENGTH, PAGE_LENGTH)
         if page
-        else comment_list.since(-(2**63), count)
+        else comment_list.list_since(-(2**63), count)
     )
     suggestions = [
         comment for comment in comment_list.with_patches() if getattr(comment.record.body, "patch", None)
@@ -62,13 +62,15 @@ def read_comment_page(
             open_threads = _find_open_threads(db, comment_list, view, {comment.rowid for comment in comments})
             comments += open_threads + _find_replies(comment_list, open_threads)
             solutions = (verdict.answer for verdict in verdicts_on(db, version, view) if verdict.answer)
-            comments += [comment for answer in solutions for comment in comment_list.named(parse_cid(answer))]
+            comments += [
+                comment for answer in solutions for comment in comment_list.find_by_id(parse_cid(answer))
+            ]
         else:
             comments += _find_replies(comment_list, comments)
         comments += _find_ancestors(comment_list, comments)
     elif comments and count <= PAGE_LENGTH:
         # Two edits at once are one comment. Over several pages both count, since both take a place there.
-        count = len({(comment.record.author, name_of(comment.record)) for comment in comments})
+        count = len({(comment.record.author, first_version_id(comment.record)) for comment in comments})
     unique_comments = {comment.rowid: comment for comment in comments}.values()
     return CommentPage(
         tuple(sorted(unique_comments, key=lambda comment: (comment.record.time, comment.record.id))),
@@ -85,7 +87,8 @@ def find_page_number(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: in
     """Return the number of the page that has a comment; 1 if there is no such comment."""
     comment_list = CommentList(db, item, now=now)
     return next(
-        (comment_list.position(stored) // PAGE_LENGTH + 1 for stored in comment_list.named(comment)), 1
+        (comment_list.position_of(stored) // PAGE_LENGTH + 1 for stored in comment_list.find_by_id(comment)),
+        1,
     )
 
 
@@ -97,20 +100,20 @@ def _parent_ids(comments: Iterable[StoredRecord]) -> set[Cid]:
 def _find_ancestors(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
     ancestors, seen_ids = list[StoredRecord](), set[Cid]()
     while comments and len(ancestors) < _MAX_EXTRA_COMMENTS:
-        seen_ids.update(name_of(comment.record) for comment in comments)
+        seen_ids.update(first_version_id(comment.record) for comment in comments)
         new_ids = _parent_ids(comments) - seen_ids
         seen_ids |= new_ids
-        comments = [parent for cid in sorted(new_ids) for parent in comment_list.named(cid)]
+        comments = [parent for cid in sorted(new_ids) for parent in comment_list.find_by_id(cid)]
         ancestors += comments
     return ancestors[:_MAX_EXTRA_COMMENTS]
 
 
 def _find_replies(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
-    seen_ids, replies = {name_of(comment.record) for comment in comments}, list[StoredRecord]()
-    queue = deque(name_of(comment.record) for comment in comments)
+    seen_ids, replies = {first_version_id(comment.record) for comment in comments}, list[StoredRecord]()
+    queue = deque(first_version_id(comment.record) for comment in comments)
     while queue and len(replies) < _MAX_EXTRA_COMMENTS:
         for reply in comment_list.replies(queue.popleft(), _MAX_EXTRA_COMMENTS - len(replies)):
-            if (reply_id := name_of(reply.record)) not in seen_ids:
+            if (reply_id := first_version_id(reply.record)) not in seen_ids:
                 seen_ids.add(reply_id)
                 queue.append(reply_id)
                 replies.append(reply)

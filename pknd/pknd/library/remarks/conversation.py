@@ -25,10 +25,10 @@ from pknd.library.remarks.answer_notes import describe_answer_note
 from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclosure_recipient
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import read_passages, read_side
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.conversations import read_referrals, read_side
+from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version
-from pknd.storage.store.settings import SKIPPED
+from pknd.storage.store.settings import SKIPPED_QUESTION
 
 
 def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
@@ -45,7 +45,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         for referral_progress in forwarding_reports(side)
         if side.owner == view.me and view.steps.get(referral_progress.carrier) == 1
     ]
-    referrals = (passage.side for passage in read_passages(db, side, view.me))
+    referrals = (passage.side for passage in read_referrals(db, side, view.me))
     return Conversation(
         question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
@@ -56,7 +56,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         referrals=tuple(
             cid_text(referral.item) for referral in referrals if referral.version and not referral.has_ended
         ),
-        skipped=SKIPPED.of(side.item).exists(db),
+        skipped=SKIPPED_QUESTION.of(side.item).exists(db),
         connected=side.referral is not None and _is_connected(view, side.referral.asker),
     )
 
@@ -90,7 +90,7 @@ def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.R
     if side is None or side.version is None or side.version.kind != "question" or side.owner is None:
         return ()
     solution = solution_of(side)
-    if solution and solution.comment_id == name_of(answer):
+    if solution and solution.comment_id == first_version_id(answer):
         who = "you" if side.owner == view.me else view.name(side.owner)[0]
         return (f'your edit ends the mark "solved", which was for the earlier words; {who} can set it again',)
     is_sent_onward = isinstance(answer.body, model.Comment) and answer.body.onward

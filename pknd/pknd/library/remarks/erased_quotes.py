@@ -12,7 +12,7 @@ from pkn_protocol.text.passages import QuotableText
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import state_of
 
 
@@ -25,7 +25,7 @@ class QuoteFilter:
     def visible_quote(self, comment: Comment) -> Quote | None:
         if (quote := comment.quote) is None or not self._has_erasure:
             return quote
-        if (version := get(self._db, comment.about)) is not None and version.shown:
+        if (version := get_record(self._db, comment.about)) is not None and version.shown:
             return quote
         if not self._text_contains(quote.exact):
             # A reworded passage keeps its thread, under its present words.

@@ -19,8 +19,8 @@ from pkn_protocol.records.referrals import MAX_ANSWERS
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import read_side
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.remarks import first_version_id
 
 _OBSTACLE_MESSAGES = {
     ForwardingObstacle.OLD_CARRIER: "{carrier}'s pkn passes no replies on",
@@ -73,17 +73,21 @@ def read_other_side(
 ) -> OtherSide | None:
     if question.kind != "question":
         return None
-    parent = get(db, about)
+    parent = get_record(db, about)
     extra_comments = [parent.record] if parent and parent.record.kind == "comment" else []
     return describe_other_side(read_side(db, question.item_id, extra_comments), view, about, comment_id)
 
 
 def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
     """Tell whether a person is the one who gets the enclosure of a passed-on comment."""
-    if isinstance(comment := copy.body, Comment) and comment.encloses and (note := get(db, comment.encloses)):
+    if (
+        isinstance(comment := copy.body, Comment)
+        and comment.encloses
+        and (note := get_record(db, comment.encloses))
+    ):
         return only_member(note.record.audience or "") == person
     side = read_side(db, copy.item_id, [copy])
-    post = side.posts.get(name_of(copy))
+    post = side.posts.get(first_version_id(copy))
     return post is not None and addressee_of(side, post) == person
 
 
@@ -93,7 +97,7 @@ def onward_notices(
     """Say whether the other side gets a comment that the user has just written."""
     if not isinstance(comment := new_comment.body, Comment):
         return ()
-    other_party = read_other_side(db, view, question, comment.about, name_of(new_comment))
+    other_party = read_other_side(db, view, question, comment.about, first_version_id(new_comment))
     if other_party is None:
         return ()
     if other_party.go_between == view.me:

@@ -18,12 +18,12 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.relayed import (
-    Due,
-    due_remarks,
-    is_passed_on,
-    opened,
+    PendingRelay,
+    is_relayed_by_user,
+    open_relay_cached,
     outdated_relays,
-    vouching_for,
+    remarks_to_relay,
+    supporting_records,
 )
 
 _BATCH_SIZE = 16
@@ -60,30 +60,30 @@ class RemarkRelay:
 
     def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author
-        return bool(due_remarks(db, me, most=1) or outdated_relays(db, me, most=1))
+        return bool(remarks_to_relay(db, me, limit=1) or outdated_relays(db, me, limit=1))
 
     def _write_batch(self, db: sqlite3.Connection) -> list[Record]:
         """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
         me, gate = self._env.keys.author, Gate(db, self._env, self._people.view)
-        for pending in due_remarks(db, me, most=_BATCH_SIZE):
+        for pending in remarks_to_relay(db, me, limit=_BATCH_SIZE):
             self._forward(db, gate, pending)
-        for outdated in outdated_relays(db, me, most=_BATCH_SIZE):
+        for outdated in outdated_relays(db, me, limit=_BATCH_SIZE):
             retraction = outdated.retraction
-            if retraction is not None and not is_passed_on(db, me, retraction.record.id):
+            if retraction is not None and not is_relayed_by_user(db, me, retraction.record.id):
                 self._forward(db, gate, retraction)
             record = sign_draft(self._env, retraction_draft(outdated.audience, outdated.id))
-            if not (outcome := gate.store(record, use_older_keys=True)).removed:
+            if not (outcome := gate.store(record, use_older_keys=True)).removed_count:
                 raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
         return gate.to_announce
 
-    def _forward(self, db: sqlite3.Connection, gate: Gate, pending: Due) -> None:
-        extra = carried(pending.record, vouching_for(db, pending.record))
+    def _forward(self, db: sqlite3.Connection, gate: Gate, pending: PendingRelay) -> None:
+        extra = carried(pending.record, supporting_records(db, pending.record))
         # It is planned inside its transaction.
         draft = UnsignedRecord(
             KIND, pending.audience, pending.item, (), extra, pending.record.expires, preconditions=()
         )
         record = sign_draft(self._env, draft)
-        if opened(record.block) is None:
+        if open_relay_cached(record.block) is None:
             # Readers would keep it without effect, and the next look would write it again.
             log.event("remarks.not_passed_on", LogLevel.WARNING, remark=cid_text(pending.record.id))
         else:

@@ -11,9 +11,9 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, current_marks
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.overview import marked_replies
-from pknd.storage.store.records.remarks import edited_comment, name_of
+from pknd.storage.store.records.comment_lists import marked_replies
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.remarks import find_edited_comment, first_version_id
 from pknd.storage.store.records.states import state_of
 
 _MAX_THREAD_DEPTH = 1000
@@ -21,7 +21,7 @@ _MAX_THREAD_DEPTH = 1000
 
 def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> list[Record]:
     """List the valid "resolved" and "reopened" replies in the thread that starts with the comment `first`."""
-    thread_id = name_of(first)
+    thread_id = first_version_id(first)
     return [
         reply
         for reply in marked_replies(db, first.item_id, thread_id)
@@ -44,7 +44,7 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
     """Find the first comment of a comment's thread. Raises DomainError for a suggestion or a non-comment."""
     first = None
     for _ in range(_MAX_THREAD_DEPTH):
-        stored = get(db, comment) or edited_comment(db, comment, comment)
+        stored = get_record(db, comment) or find_edited_comment(db, comment, comment)
         if stored is None or not isinstance(body := stored.record.body, Comment):
             break
         if body.patch is not None:

@@ -14,9 +14,9 @@ from pknd.library.links.targets import item_id_in_link
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.audience_changes import earlier_items, first_held, present_id
+from pknd.storage.store.records.audience_changes import current_item_id, earlier_items, first_stored_version
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import state_of
 
 _MAX_WRITING_MS = 12 * 3600 * 1000
@@ -53,7 +53,7 @@ def check_readers_unchanged(
     Older clients leave `shown_ids` empty. The check then goes by `typed_ref`, the id or title that the user
     entered.
     """
-    state = state_of(db, present_id(db, item))
+    state = state_of(db, current_item_id(db, item))
     seen_versions = [cid for version_id in shown_ids if (cid := item_id_in_link(f"pkn:{version_id}"))]
     if state.item != item or (
         seen_versions and state.earlier_items and not _has_any_version(db, item, seen_versions)
@@ -73,7 +73,7 @@ def check_readers_unchanged(
 
 
 def _has_any_version(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool:
-    item_ids = (stored.record.item_id for cid in versions if (stored := get(db, cid)))
+    item_ids = (stored.record.item_id for cid in versions if (stored := get_record(db, cid)))
     return item in versions or item in item_ids or not dropped_versions(db, item).isdisjoint(versions)
 
 
@@ -98,7 +98,7 @@ def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, n
         else _is_retracted(db, old_state.item)
         for old_state in old_states
     )
-    first_version = get(db, first_held(db, item)) if is_wider else None
+    first_version = get_record(db, first_stored_version(db, item)) if is_wider else None
     return (
         first_version is not None
         and first_version.record.author != view.me

@@ -66,9 +66,9 @@ from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import StoredRecord, get
-from pknd.storage.store.records.remarks import name_of, own_remarks
+from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.remarks import first_version_id, remarks_by_author
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of
 
@@ -191,7 +191,9 @@ class RemarkService:
                 NextStep(Step.COMMENT, {"item": ref}),
             )
         # A reply is written for the readers of the comment that it answers.
-        is_earlier = reply_to is not None and present_id(db, reply_to.record.item_id) == target.record.item_id
+        is_earlier = (
+            reply_to is not None and current_item_id(db, reply_to.record.item_id) == target.record.item_id
+        )
         self._check_readers(db, ref, reply_to if reply_to and is_earlier else target, request.base)
         state = state_of(db, target.record.item_id)
         if reply_to is None:
@@ -202,7 +204,7 @@ class RemarkService:
                 f"{request.reply_to!r} is not a comment on {_quoted_title(target)}",
                 NextStep(Step.SHOW_ITEM, {"item": ref}),
             )
-        return state, target, name_of(reply_to.record)
+        return state, target, first_version_id(reply_to.record)
 
     async def _resolve_thread(self, state: ItemState, target: StoredRecord, body: Comment) -> Remark:
         """Post the reply that resolves a thread, or reopens it."""
@@ -212,7 +214,10 @@ class RemarkService:
         if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARK_TEXTS.values():
             return self.build_reply(first, target, unchanged=True)
         return await self._write(
-            state, target, "comment", replace(body, about=name_of(first), base=latest_mark_ids(marks))
+            state,
+            target,
+            "comment",
+            replace(body, about=first_version_id(first), base=latest_mark_ids(marks)),
         )
 
     async def _post_verdict(
@@ -231,7 +236,7 @@ class RemarkService:
             base = choose_mark_base(db, target, body.about, mark, version_ids, view.me)
             last_verdict = next(iter(verdicts_on(db, target, view, base)), None)
             recent = (
-                get(db, parse_cid(last_verdict.id))
+                get_record(db, parse_cid(last_verdict.id))
                 if last_verdict and last_verdict.own and now - last_verdict.time < _DOUBLE_CLICK_MS
                 else None
             )
@@ -291,7 +296,7 @@ class RemarkService:
             time=reply.time,
             size=len(text.encode()),
             audience=reply.audience,
-            item=cid_text(name_of(record)),
+            item=cid_text(first_version_id(record)),
             readers=reply.readers,
             warnings=reply.warnings,
             unchanged=reply.unchanged,
@@ -414,7 +419,7 @@ class RemarkService:
         target, state = find_with_state(db, ref)
         if not isinstance(target.record.body, Item):
             raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {target.record.kind}", "name a page or file")
-        return state, target, own_remarks(db, target.record.item_id, kind, self._env.keys.author)
+        return state, target, remarks_by_author(db, target.record.item_id, kind, self._env.keys.author)
 
     async def _write(
         self,
@@ -474,7 +479,7 @@ class RemarkService:
                 _check_size(body.text, "answer", MAX_ANSWER_BYTES)
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
-        replaces = () if previous is None else tuple(dict.fromkeys((name_of(previous), previous.id)))
+        replaces = () if previous is None else tuple(dict.fromkeys((first_version_id(previous), previous.id)))
         preconditions = [not_ended_or_erased(state, target.record.id)]
         draft = UnsignedRecord(
             kind, readers, state.item, replaces, body=body, hidden=hidden, preconditions=preconditions
@@ -511,7 +516,7 @@ class RemarkService:
         """
         if not existing:
             raise DomainError(ErrorCode.CONFLICT, error_message)
-        audiences = {name_of(remark.record): remark.record.audience for remark in existing}
+        audiences = {first_version_id(remark.record): remark.record.audience for remark in existing}
         *_, (record, _) = await self._publisher.commit(
             [retraction_draft(audiences[remark_id], remark_id) for remark_id in audiences]
         )

@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.sign_offs import device_record
 
 _MAX_TITLE_CHARS = 60
@@ -75,6 +75,6 @@ def _read_content(db: sqlite3.Connection, env: Environment, version: Record) -> 
     if (payload := body_of(version).payload) is None:
         return None
     try:
-        return read_whole(db, env.store.files, payload)
+        return read_payload(db, env.store.files, payload)
     except (LookupError, OriginalChanged, BadManifest, BadChunk):
         raise DomainError(ErrorCode.NO_PAYLOAD, "the signed content is not on this machine") from None

@@ -22,14 +22,14 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.lookup import (
     COLUMNS,
-    Filter,
+    ItemFilter,
     StoredRecord,
     filter_clauses,
-    get,
-    held_of_row,
+    get_record,
+    stored_from_row,
 )
 from pknd.storage.store.records.places import folder_moves
-from pknd.storage.store.records.remarks import current_remark, name_of
+from pknd.storage.store.records.remarks import current_remark, first_version_id
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.supplied import copy_of
 from pknd.storage.store.records.version_list import VersionIds
@@ -55,7 +55,7 @@ def verdicts_on(
     copy = copy_of(db, item)
     newest: dict[AuthorId, Verdict] = {}
     for comment in sorted(
-        map(held_of_row, rows),
+        map(stored_from_row, rows),
         key=lambda comment: (_first_written_time(db, comment), comment.record.time),
         reverse=True,
     ):
@@ -71,7 +71,7 @@ def verdicts_on(
         ):
             continue
         newest[author] = Verdict(
-            cid_text(name_of(record)),
+            cid_text(first_version_id(record)),
             did_key(author),
             *view.name(author),
             own=author == view.me,
@@ -108,7 +108,7 @@ def find_text_origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[
 
 def _first_written_time(db: sqlite3.Connection, comment: StoredRecord) -> int:
     """Return the time of a comment's first version."""
-    first = (comment.record.replaces and get(db, name_of(comment.record))) or comment
+    first = (comment.record.replaces and get_record(db, first_version_id(comment.record))) or comment
     return min(first.record.time, first.received)
 
 
@@ -151,7 +151,7 @@ def choose_mark_base(
     """
     is_question, answer = (
         version.record.kind == "question",
-        None if about == version.record.id else get(db, about),
+        None if about == version.record.id else get_record(db, about),
     )
     if mark == SOLVED:
         if not is_question or answer is None:
@@ -175,7 +175,7 @@ def _is_version(db: sqlite3.Connection, item: Cid, version_id: str) -> bool:
 
 def find_texts_to_review(
     db: sqlite3.Connection,
-    item_filter: Filter,
+    item_filter: ItemFilter,
     *,
     view: PeopleView,
     limit: int,
@@ -205,4 +205,4 @@ def find_texts_to_review(
         (*values, cutoff),
     )
     with closing(rows):
-        return list(islice(filter(needs_review, map(held_of_row, rows)), limit))
+        return list(islice(filter(needs_review, map(stored_from_row, rows)), limit))

@@ -37,7 +37,7 @@ from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import Remarks, name_of, times_of
+from pknd.storage.store.records.remarks import Remarks, first_version_id, times_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.supplied import copy_of
 
@@ -57,7 +57,7 @@ def describe_comments(
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
     first_ids: dict[Cid, Cid] = {}
     for stored in comments:
-        comment_id = name_of(stored.record)
+        comment_id = first_version_id(stored.record)
         # Two edits at once leave two versions: the later one counts.
         newest[stored.record.author, comment_id] = stored.record
         first_ids |= dict.fromkeys((stored.record.id, *stored.record.replaces), comment_id)
@@ -147,7 +147,7 @@ def with_remark_details(
 
 def summarise_ratings(remarks: Remarks, view: PeopleView) -> Ratings:
     """Summarise an item's ratings: their mean, their count, and who gave the newest ones."""
-    count, total = remarks.rated
+    count, total = remarks.rating_totals
     raters = (
         RatingBy(*identify_person(view, author), author == view.me, value)
         for author, value in remarks.ratings
@@ -167,7 +167,7 @@ def describe_tags(taggings: Sequence[StoredRecord], view: PeopleView) -> tuple[T
 def describe_shares(shares: Sequence[StoredRecord], view: PeopleView) -> tuple[ShareBy, ...]:
     return tuple(
         ShareBy(
-            cid_text(name_of(share.record)),
+            cid_text(first_version_id(share.record)),
             *identify_person(view, share.record.author),
             share.record.author == view.me,
             share.record.time,

@@ -44,9 +44,9 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.sign_offs import asked_items, marked
+from pknd.storage.store.records.sign_offs import items_with_read_requests, marked_comments
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import number_of
+from pknd.storage.store.records.version_list import version_number
 
 
 class SignOffLedger:
@@ -80,7 +80,7 @@ class SignOffLedger:
         """List the item's sign-offs of one type (`mark`), such as READ or APPROVED, oldest first."""
         if self.state.circle is None:
             return []
-        comments = marked(self.db, self.state.item, mark, author=author, naming=request_id)
+        comments = marked_comments(self.db, self.state.item, mark, author=author, request_id=request_id)
         self._stored_by_id |= {comment.record.id: comment for comment in comments}
         sign_offs = (
             parse_sign_off(comment.record)
@@ -198,7 +198,7 @@ class SignOffLedger:
                 for version in load_versions(self.db, key)
                 if version.record.item_id == self.state.item
             ]
-            numbers = sorted(number_of(self.db, version.record) for version in versions)
+            numbers = sorted(version_number(self.db, version.record) for version in versions)
             self._texts[key] = SignedText(
                 tuple(map(cid_text, sorted(key))),
                 tuple(numbers) if len(versions) == len(key) and all(numbers) else (),
@@ -275,7 +275,7 @@ class SignOffLedger:
     def status(self) -> Standing:
         confirmations = [
             verdict
-            for verdict in marked(self.db, self.state.item, STILL_TRUE, author=self.view.me)
+            for verdict in marked_comments(self.db, self.state.item, STILL_TRUE, author=self.view.me)
             if verdict.shown
         ]
         self._stored_by_id |= {verdict.record.id: verdict for verdict in confirmations}
@@ -363,7 +363,7 @@ def list_inbox_requests(db: sqlite3.Connection, files: BlockFiles, view: PeopleV
     These are the requests that the user has yet to sign, and the user's own that a member cannot decrypt.
     """
     descriptions = []
-    for item in asked_items(db):
+    for item in items_with_read_requests(db):
         ledger, askers = SignOffLedger(db, files, view, item), set[AuthorId]()
         for request in ledger.open_requests:
             # An admin stands in for an asker who has left.

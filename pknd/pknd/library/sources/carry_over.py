@@ -26,7 +26,7 @@ from pknd.library.publishing.drafts import analysed_part
 from pknd.library.sources.files import digest_of_file
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.contents.reading import read_payload
 
 _TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
 """Media types that can state a title. Other texts are titled by their first line or their file name."""
@@ -94,7 +94,7 @@ def parse_stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record)
     ):
         return None
     try:
-        data = inserted(read_whole(db, files, payload), insertions_of(db, record))
+        data = inserted(read_payload(db, files, payload), insertions_of(db, record))
         return replace(capture_text(Path(item.name or ""), data, len(data)), data=data)
     except (DomainError, LookupError, ValueError, OriginalChanged):
         return None

@@ -19,8 +19,8 @@ from pknd.library.contents.payloads import possible_sizes
 from pknd.library.sources.existing_items import has_content
 from pknd.library.sources.file_versions import last_imported_version, source_hash_of
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.records.lookup import decoded, versions
-from pknd.storage.store.records.places import key_path
+from pknd.storage.store.records.lookup import decode_stored, stored_versions
+from pknd.storage.store.records.places import path_of_folder_key
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
@@ -49,7 +49,7 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
         by_source[source].append(item)
     for item, folder, name, _ in rows:
         if name:
-            by_name[source_hash(key_path(folder), name)].append(Cid(item))
+            by_name[source_hash(path_of_folder_key(folder), name)].append(Cid(item))
     matches: dict[int, Cid] = {}
     matched_items = set[Cid]()
     for index in (by_source, by_name):
@@ -69,7 +69,7 @@ def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tu
     query = "SELECT item FROM item_state WHERE circle = ? AND ended NOT NULL"
     states = [state_of(db, item) for (item,) in db.execute(query, (circle,)).fetchall()]
     query = "SELECT block FROM retracted CROSS JOIN record ON id = retraction WHERE +audience = ?"
-    retractions = (decoded(block).extra for (block,) in db.execute(query, (circle,)))
+    retractions = (decode_stored(block).extra for (block,) in db.execute(query, (circle,)))
     retracted_sources = (fields.get("source") for fields in retractions if fields.get("ended") in ENDINGS)
     hashes = {source_hash_of(db, state) for state in states} | {
         source for source in retracted_sources if isinstance(source, bytes)
@@ -105,7 +105,7 @@ def link_to_existing_item(
     The file counts as unchanged if any stored version has the same content.
     """
     records, sizes = (
-        [stored.record for stored in versions(db, state.item) if stored.shown],
+        [stored.record for stored in stored_versions(db, state.item) if stored.shown],
         possible_sizes(parsed),
     )
     # The version that came of the file is best: later ones with its text only have other fields.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes, suffix_of
 from pkn_protocol.pages.history import body_of
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import source_at
 
@@ -25,6 +25,6 @@ def is_converted(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether a file was converted to a page before. If so, later imports convert it automatically."""
     if not may_convert(path) or (source := source_at(db, path)) is None:
         return False
-    version = get(db, source.record) or current_version(db, source.item)
+    version = get_record(db, source.record) or current_version(db, source.item)
     payload = None if version is None else body_of(version.record).payload
     return payload is not None and payload.type == "text/markdown"

@@ -22,8 +22,8 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.existing_items import has_content
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, all_sources, put_sources
 
@@ -97,9 +97,9 @@ class DuplicateItems:
             " WHERE author = ? AND shown AND item NOT IN (SELECT item FROM source) ORDER BY head DESC, time",
             (self._env.keys.author,),
         ):
-            versions_by_key[_match_key(record := decoded(block))].append(record)
+            versions_by_key[_match_key(record := decode_stored(block))].append(record)
         for source in reversed(all_sources(db)):
-            if (stored := get(db, source.record)) is not None:
+            if (stored := get_record(db, source.record)) is not None:
                 for other in versions_by_key[_match_key(stored.record)]:
                     head_checks = (same_heads(state_of(db, item)) for item in (source.item, other.item_id))
                     yield _DuplicatePair(
@@ -124,7 +124,7 @@ def _both_match_file(pair: _DuplicatePair) -> bool:
 
 def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_DuplicatePair]) -> list[str | None]:
     reasons = {pair.source.item: _reason_to_keep(db, pair) for pair in pairs}
-    query = f"SELECT item FROM record WHERE {LINKING} AND head"  # noqa: S608
+    query = f"SELECT item FROM record WHERE {LINKS_TO_ITEM} AND head"  # noqa: S608
     backlinks = {item: [other for (other,) in db.execute(query, (item,))] for item in reasons}
     # A copy that stays keeps the copies that it links to.
     while linked := [
@@ -138,7 +138,7 @@ def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_DuplicatePair]) -> lis
 
 def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
     local_first, other_first, other_version = (
-        get(db, cid) for cid in (pair.source.item, pair.other.item_id, pair.other.id)
+        get_record(db, cid) for cid in (pair.source.item, pair.other.item_id, pair.other.id)
     )
     if (
         local_first is None
@@ -155,7 +155,7 @@ def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
         (local_first.record.id, pair.local.id),
     )
     # An import may write a second version that only adds links.
-    for record in [decoded(block) for (block,) in rows]:
+    for record in [decode_stored(block) for (block,) in rows]:
         if _match_key(record) != _match_key(pair.local) or not _both_match_file(replace(pair, other=record)):
             return "it has edits or remarks"
     return None

@@ -15,7 +15,7 @@ from pknd.library.sources.existing_items import may_lack_sources
 from pknd.library.sources.files import digest_of_content
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.drops import drops_of, is_level_proven
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import Source
 
 ERASED_NOTICE = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
@@ -39,7 +39,7 @@ def may_have_erased_words(
     drop_times = [drop.record.time for drop in drops if drop.over or state.item in drop.record.replaces]
     if not drop_times:
         return False
-    if (file_version := get(db, source.record)) is None or not source.file.content:
+    if (file_version := get_record(db, source.record)) is None or not source.file.content:
         return True
     if file_version.record.time < max(drop_times) and may_lack_sources(db):
         return True

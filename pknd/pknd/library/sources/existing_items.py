@@ -15,9 +15,9 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.contents.payloads import is_content_of, possible_sizes
 from pknd.library.sources.files import merges_edits
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.records.lookup import get_by_rowid, stored_versions
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.recovery import recovery_progress
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
@@ -35,7 +35,7 @@ class ExistingItemMatcher:
         self._by_size_and_name: dict[tuple[int, str | None], list[Record]] = {}
         self._me = me
         self._matched_items: set[Cid] = set()
-        self._has_other_devices = shares_state(db)
+        self._has_other_devices = has_met_other_device(db)
         self._may_lack_sources = may_lack_sources(db)
         if not self._may_lack_sources:
             return
@@ -85,7 +85,7 @@ class ExistingItemMatcher:
         state = state_of(db, source.item)
         if (not self._may_lack_sources and state.circle is None) or state.heads == (source.record,):
             return source
-        shown_versions = [stored.record for stored in versions(db, source.item) if stored.shown]
+        shown_versions = [stored.record for stored in stored_versions(db, source.item) if stored.shown]
         ancestry = Ancestry({version.id: version.replaces for version in shown_versions})
         ancestor_ids, sizes = ancestry.upto([source.record]), possible_sizes(parsed)
         # Where edits are kept, a merge has replaced the file's version at once.
@@ -113,7 +113,7 @@ class ExistingItemMatcher:
     def _find_candidates(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
         """List the user's unmatched versions that have this content size and file name."""
         for row in self._rows_by_size.pop(size, ()):
-            stored = get_row(db, row)
+            stored = get_by_rowid(db, row)
             if stored is not None and isinstance(stored.record.body, Item):
                 self._by_size_and_name.setdefault(_size_and_name(stored.record), []).append(stored.record)
         return self._by_size_and_name.get((size, name), [])
@@ -121,7 +121,7 @@ class ExistingItemMatcher:
 
 def may_lack_sources(db: sqlite3.Connection) -> bool:
     """Tell whether the user may have published files that this database has no record of."""
-    return recovery_progress(db) is not None or last_rollback(db) is not None or shares_state(db)
+    return recovery_progress(db) is not None or last_rollback(db) is not None or has_met_other_device(db)
 
 
 def _may_come_from_file(record: Record, parsed: ParsedContent) -> bool:

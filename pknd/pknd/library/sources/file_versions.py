@@ -18,7 +18,7 @@ from pknd.library.versions.item_text import load_versions
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import get, notices_before, versions
+from pknd.storage.store.records.lookup import earlier_notices, get_record, stored_versions
 from pknd.storage.store.sources.source_files import Source
 
 
@@ -34,7 +34,7 @@ def versions_replaced_by_file(
     if source.record in state.late_versions:
         last_imported = last_imported_version(db, source.item)
         return find_replaced_ids(db, state.text_merge.merged if last_imported is None else [last_imported.id])
-    if (file_version := get(db, source.record)) is None:
+    if (file_version := get_record(db, source.record)) is None:
         last_imported = last_imported_version(db, source.item)
         return (source.record,) if last_imported is None else find_replaced_ids(db, [last_imported.id])
     if (stored_content := parse_stored_text(db, files, file_version.record)) is None:
@@ -59,7 +59,7 @@ def last_imported_version(db: sqlite3.Connection, item: Cid) -> Record | None:
     return next(
         (
             version.record
-            for version in versions(db, item)
+            for version in stored_versions(db, item)
             if version.shown and body_of(version.record).source
         ),
         None,
@@ -111,8 +111,10 @@ def stable_source_hash(
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
     """Find the merge base for a changed file, if a change of audience has replaced its item by a new one."""
-    notices = notices_before(db, source.item)
-    for version in (old_version for notice in notices for old_version in versions(db, notice.record.item_id)):
+    notices = earlier_notices(db, source.item)
+    for version in (
+        old_version for notice in notices for old_version in stored_versions(db, notice.record.item_id)
+    ):
         stored_content = parse_stored_text(db, files, version.record)
         if (
             stored_content is not None

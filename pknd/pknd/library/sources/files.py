@@ -24,7 +24,7 @@ from pknd.library.sources.canonical_paths import (
 )
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.audience_changes import first_held, new_item_of
+from pknd.storage.store.records.audience_changes import first_stored_version, replacement_of
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -33,8 +33,8 @@ from pknd.storage.store.sources.source_files import (
     paths_of,
     retracted_sources,
     source_at,
-    sources_with,
     sources_with_content,
+    sources_with_digest,
 )
 
 LOCATION_LEAK_DIGEST = b"place"
@@ -69,7 +69,7 @@ def find_moved_source(
     """
     same_digest = [
         source
-        for source in sources_with(db, file.digest)
+        for source in sources_with_digest(db, file.digest)
         if _may_have_moved(source, file.path, matched_paths)
     ]
     if same_digest:
@@ -94,8 +94,8 @@ def find_moved_source(
 def _find_republished_source(db: sqlite3.Connection, file: SourceFile) -> Source | None:
     """Find a file's new item after another machine republished the file for different readers."""
     for old_source in retracted_sources(db, file):
-        if (new_item := new_item_of(db, old_source.item)) is not None and path_of(db, new_item) is None:
-            return Source(old_source.file, new_item, first_held(db, new_item))
+        if (new_item := replacement_of(db, old_source.item)) is not None and path_of(db, new_item) is None:
+            return Source(old_source.file, new_item, first_stored_version(db, new_item))
     return None
 
 

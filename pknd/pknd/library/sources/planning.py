@@ -42,10 +42,10 @@ from pknd.social.trust.audiences import at_most, audience_label, audience_of, wi
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import CONVERTS_SINCE
-from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
+from pknd.storage.store.sources.source_files import Source, SourceFile, is_published_from_file
 
 SAME_READERS_NOTICE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
 """Reason shown to the user when a file keeps the audience of its earlier version."""
@@ -194,7 +194,7 @@ def plan_file(
         return make_plan(file, audience, reason, source, left=old_audience, is_erased=is_erased)
     is_locked = state.circle in people.circles and not may_edit(state, people)
     is_fixed = is_locked or is_erased or state.is_trashed
-    file_version = current if current.record.id == source.record else get(db, source.record)
+    file_version = current if current.record.id == source.record else get_record(db, source.record)
     trash_warning = _STAYS_TRASHED_WARNING
     if (
         state.is_trashed
@@ -312,7 +312,7 @@ def draft_file_version(
         lineage = state.lineage if is_own(state, people.me) else ()
         return replace(draft, parsed=parsed).with_fields(was=lineage), None
     file_version, own_versions, title = (
-        (get(db, source.record) or current).record,
+        (get_record(db, source.record) or current).record,
         own_heads(db, state, people.me),
         parsed.title,
     )
@@ -352,13 +352,13 @@ def draft_file_version(
     ):
         if plan.is_exported and parsed.data is not None:
             text = with_earlier_comments(
-                db, files, [get(db, file_version.id) or current], parsed.text, people.me
+                db, files, [get_record(db, file_version.id) or current], parsed.text, people.me
             )
             if text != parsed.text:
                 parsed = replace(parsed, text=text, data=(data := text.encode()), size=len(data))
         replaces = versions_replaced_by_file(db, files, state, source, people.me)
         return replace(draft, parsed=parsed, replaces=replaces), None
-    elif own_versions and not came_of_file(db, item, newest.id):
+    elif own_versions and not is_published_from_file(db, item, newest.id):
         step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
         warning = Notice("it replaces a version that you edited here", step)
     # An item without heads ends in a notice.
@@ -405,7 +405,7 @@ def lacks_links(db: sqlite3.Connection, plan: FilePlan, links: Targets, me: Auth
     """Tell whether an unchanged file links to items that its published version does not link to yet."""
     if not plan.is_same or plan.is_fixed or plan.source is None:
         return False
-    file_version = get(db, plan.source.record)
+    file_version = get_record(db, plan.source.record)
     if file_version is None or not needs_link_update(db, file_version.record, links):
         return False
     # A later version by the user has the links that the user wants.
@@ -418,7 +418,7 @@ def draft_with_links(
     db: sqlite3.Connection, plan: FilePlan, parsed: ParsedContent, links: Targets, me: AuthorId
 ) -> UnsignedVersion | None:
     """Draft a new version of an unchanged file, to add links whose target items now exist."""
-    file_version = None if plan.source is None else get(db, plan.source.record)
+    file_version = None if plan.source is None else get_record(db, plan.source.record)
     if file_version is None or not lacks_links(db, plan, links, me):
         return None
     record, item = file_version.record, file_version.record.body

@@ -52,7 +52,7 @@ from pknd.social.trust.audiences import audience_label, audience_of, check_widen
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, source_at
 from pknd.storage.store.sources.web_pages import saved_page
@@ -157,7 +157,7 @@ def prepare_publication(
         _with_circles(capture_input(request), publisher.people, request.audience), web_page=web_page
     )
     lang = publisher.default_lang
-    planned = store.read_now(
+    planned = store.read_blocking(
         lambda db: plan_publication(
             db,
             store.files,
@@ -236,7 +236,7 @@ def plan_publication(
             file_plan.left or SavedFiles(db).audience_limit(db, file_content, source) or PUBLIC,
             file_plan.audience,
         )
-    newest = None if file_plan.current_id is None else get(db, file_plan.current_id)
+    newest = None if file_plan.current_id is None else get_record(db, file_plan.current_id)
     cautions = () if file_plan.caution is None else (file_plan.caution,)
     if newest is not None and file_plan.is_same:
         if _matches_request(db, newest.record, request):

@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import current_version, owner_of
 from pknd.storage.store.records.version_list import writers_of
 
@@ -29,5 +29,5 @@ def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
             return False
         if body.derived_from is None:
             return True
-        version = get(db, body.derived_from)
+        version = get_record(db, body.derived_from)
     return False

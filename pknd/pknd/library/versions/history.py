@@ -15,7 +15,7 @@ from pknd.library.versions.suggestions import suggestions_by_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.relayed import name_passed_on
+from pknd.storage.store.records.relayed import relayed_name_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, count_versions, numbered_versions
 
@@ -95,7 +95,7 @@ def identify_commenter(db: sqlite3.Connection, view: PeopleView, remark: Record)
     author = remark.author
     # For an author whom the user does not know, use the name that a peer forwarded with their comments.
     if remark.audience is not None and author not in view.names and view.petname(author) is None:
-        name = name_passed_on(db, author)
+        name = relayed_name_of(db, author)
         if name is not None:
             return did_key(author), name, True
     return identify_person(view, author)

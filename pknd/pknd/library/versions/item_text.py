@@ -14,12 +14,12 @@ from pkn_protocol.text.merge import count_conflicts
 from pkn_protocol.values import value_class
 from pknd.library.contents.hidden_comments import restore_own_comments, with_earlier_comments
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import has_drops, recent_history
-from pknd.storage.store.records.versions import knowledge, records_of
+from pknd.storage.store.records.versions import gather_knowledge, state_records_of
 
 
 @value_class
@@ -56,9 +56,12 @@ def read_merged_text(db: sqlite3.Connection, files: BlockFiles, wording: TextMer
     versions = {
         cid: stored
         for cid in versions_in_plan(wording.plan)
-        if (stored := get(db, cid)) and mergeable_type(stored.record)
+        if (stored := get_record(db, cid)) and mergeable_type(stored.record)
     }
-    texts = {cid: read_text(db, files, version, most=SHOWN_TEXT_BYTES) for cid, version in versions.items()}
+    texts = {
+        cid: read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        for cid, version in versions.items()
+    }
     if not wording.plan or any(texts.get(cid) is None for cid in wording.merged):
         return None
     merged = tuple(versions[cid] for cid in wording.merged)
@@ -107,7 +110,7 @@ def plan_version_merge(db: sqlite3.Connection, versions: Sequence[StoredRecord])
         return current._replace(unmerged=(), awaited=())
     history = _load_merge_history(db, item, ids)
     heads = sorted(ids & history.versions.keys(), key=history.sort_key, reverse=True)
-    return history.merge_heads(heads, heads[0], knowledge(db, item).has_text) if heads else TextMerge()
+    return history.merge_heads(heads, heads[0], gather_knowledge(db, item).has_text) if heads else TextMerge()
 
 
 def _load_merge_history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> VersionHistory:
@@ -122,9 +125,9 @@ def _load_merge_history(db: sqlite3.Connection, item: Cid, versions: Collection[
 
 def load_full_history(db: sqlite3.Connection, item: Cid) -> VersionHistory:
     return VersionHistory(
-        [stored.record for stored in records_of(db, item) if stored.record.is_item], drops_of(db, item)
+        [stored.record for stored in state_records_of(db, item) if stored.record.is_item], drops_of(db, item)
     )
 
 
 def load_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[StoredRecord]:
-    return [stored for cid in ids if (stored := get(db, cid)) is not None]
+    return [stored for cid in ids if (stored := get_record(db, cid)) is not None]

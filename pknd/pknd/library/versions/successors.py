@@ -17,8 +17,8 @@ from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.versions.item_text import load_versions, read_merged_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import new_item_within, shown_item_of
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.audience_changes import replacement_in_range, replacement_or_trashed
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 
 
@@ -36,10 +36,10 @@ def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -
             raise DomainError(
                 ErrorCode.NO_SUCH_ITEM, f"{version_id!r} is no version", "edit it again"
             ) from None
-        stored = get(db, cid)
+        stored = get_record(db, cid)
         if stored is None or not stored.record.is_item or stored.record.item_id != item:
-            if new_item_within(db, cid, cid) == item or (
-                stored and shown_item_of(db, stored.record.item_id) == item
+            if replacement_in_range(db, cid, cid) == item or (
+                stored and replacement_or_trashed(db, stored.record.item_id) == item
             ):
                 step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})
                 problem = "its readers were changed while you wrote, so nothing was saved"
@@ -115,7 +115,7 @@ def warn_of_concurrent_versions(
 
 def warn_of_kind_change(db: sqlite3.Connection, new_version: Record) -> tuple[str, ...]:
     """Return a warning if a note or other item has become a wiki page: older pkn hides co-authors' edits."""
-    first = get(db, new_version.item_id)
+    first = get_record(db, new_version.item_id)
     if (
         new_version.audience != PRIVATE
         and first is not None

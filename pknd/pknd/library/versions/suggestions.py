@@ -16,12 +16,12 @@ from pkn_protocol.text.patches import hunks_of, patched
 from pkn_protocol.values import value_class
 from pknd.library.versions.item_text import ItemText
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
-from pknd.storage.store.records.remarks import REMARKS, own_remarks, remarks_on
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
+from pknd.storage.store.records.remarks import IS_REMARK, remarks_by_author, remarks_on
 from pknd.storage.store.records.states import state_of
 
 OPEN = "open"
-MARKED_COMMENT_SQL = f"kind = 'comment' AND {REMARKS} AND mark NOT NULL"
+MARKED_COMMENT_SQL = f"kind = 'comment' AND {IS_REMARK} AND mark NOT NULL"
 """SQL for comments that may carry a decision or a verdict."""
 _MAX_DIFF_CHARS = 512 * 1024
 """Limit on the total diff size read per author of suggestions. A patch can unpack to 500 times its size."""
@@ -66,7 +66,7 @@ def edits_sent_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[C
     An edit is a suggested change that the owner's machine may accept automatically. It does so only for
     people whom the owner trusts.
     """
-    sent = [comment for comment in reversed(own_remarks(db, item, "comment", author)) if comment.shown]
+    sent = [comment for comment in reversed(remarks_by_author(db, item, "comment", author)) if comment.shown]
     return {
         suggestion.record.id: suggestion
         for suggestion in suggestions_among(db, sent)
@@ -100,7 +100,7 @@ def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
     state = state_of(db, item) if rows else ItemState(item)
     replies = [
         comment
-        for comment in map(held_of_row, rows)
+        for comment in map(stored_from_row, rows)
         if comment.record.author == state.owner
         or (
             state.circle is not None
@@ -127,7 +127,7 @@ def suggestions_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Recor
     return {
         version: comment.record
         for cid, reply in decisions_on(db, item).items()
-        if isinstance(reply.body, Comment) and (comment := get(db, cid)) is not None
+        if isinstance(reply.body, Comment) and (comment := get_record(db, cid)) is not None
         for version in reply.body.base
     }
 

@@ -17,8 +17,8 @@ from pkn_protocol.text.merge import marks_left
 from pknd.base.errors import DomainError
 from pknd.library.contents.reader import ContentReader
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 
 T = TypeVar("T")
 
@@ -46,10 +46,10 @@ class VersionTextLoader:
                 f"{title!r} is not a text",
                 NextStep(Step.RESTORE_VERSION, {"item": cid_text(version.record.item_id)}),
             )
-        if item.payload is not None and item.payload.size > SHOWN_TEXT_BYTES:
+        if item.payload is not None and item.payload.size > MAX_SHOWN_TEXT_BYTES:
             raise DomainError(
                 ErrorCode.TOO_LARGE,
-                f"{item.title!r} has more than {SHOWN_TEXT_BYTES} bytes",
+                f"{item.title!r} has more than {MAX_SHOWN_TEXT_BYTES} bytes",
                 "get the versions as files, and compare those",
             )
         if item.payload is not None:
@@ -62,7 +62,7 @@ class VersionTextLoader:
 
     async def try_load(self, cid: Cid) -> None:
         """Fetch the text of the version `cid` and cache it in `self.loaded`. Cache None if that fails."""
-        version = await self._env.store.read(lambda db: get(db, cid))
+        version = await self._env.store.read(lambda db: get_record(db, cid))
         self.loaded[cid] = None
         if version is not None:
             with contextlib.suppress(DomainError):
@@ -72,7 +72,9 @@ class VersionTextLoader:
         item, files = version.record.body, self._env.store.files
         if isinstance(item, Item) and item.payload is None:
             return ""
-        return await self._env.store.read(lambda db: read_text(db, files, version, most=SHOWN_TEXT_BYTES))
+        return await self._env.store.read(
+            lambda db: read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        )
 
     def _seconds_left(self) -> float:
         return max(self._deadline - self._env.monotonic(), 0.0)

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import Cid, cid_digest
 
 
 class BlockSink(Protocol):
-    """Used by one thread at a time; others may look at `length` and `had`."""
+    """Used by one thread at a time; others may look at `length` and `resumed_bytes`."""
 
     @property
     def length(self) -> int:
@@ -17,7 +17,7 @@ class BlockSink(Protocol):
         ...
 
     @property
-    def had(self) -> int:
+    def resumed_bytes(self) -> int:
         """Bytes that were there before anything was taken."""
         ...
 
@@ -25,7 +25,7 @@ class BlockSink(Protocol):
         """Called before anything else, in the thread that takes; raises OSError."""
         ...
 
-    def take(self, piece: memoryview) -> None:
+    def append(self, piece: memoryview) -> None:
         """Append bytes; raises OSError where there is no room."""
         ...
 
@@ -33,7 +33,7 @@ class BlockSink(Protocol):
         """Begin anew."""
         ...
 
-    def is_block(self, cid: Cid) -> bool:
+    def matches_cid(self, cid: Cid) -> bool:
         """Whether what is there is the block of that name."""
         ...
 
@@ -53,7 +53,7 @@ class MemorySink:
         return len(self._data)
 
     @property
-    def had(self) -> int:
+    def resumed_bytes(self) -> int:
         return 0
 
     def begin(self) -> None:
@@ -66,11 +66,11 @@ class MemorySink:
     def block(self) -> bytes:
         return bytes(self._data)
 
-    def take(self, piece: memoryview) -> None:
+    def append(self, piece: memoryview) -> None:
         self._data += piece
 
     def clear(self) -> None:
         self._data.clear()
 
-    def is_block(self, cid: Cid) -> bool:
+    def matches_cid(self, cid: Cid) -> bool:
         return sha256(self._data).digest() == cid_digest(cid)

@@ -159,7 +159,7 @@ class _Transfer:
         sink.begin()
         # The beginning may be another peer's: if the whole is wrong, this one is not at fault yet.
         is_resumed = sink.length > 0
-        if is_resumed and sink.is_block(self._cid):
+        if is_resumed and sink.matches_cid(self._cid):
             sink.end()
             return True
         while True:
@@ -168,7 +168,7 @@ class _Transfer:
                 raise ConnectionClosed("the connection is gone")
             if not self._fetch_rest():
                 return False
-            if sink.is_block(self._cid):
+            if sink.matches_cid(self._cid):
                 sink.end()
                 return True
             sink.clear()
@@ -233,7 +233,7 @@ class _Transfer:
             if self._sink.length + count > self._max_bytes:
                 self._sink.clear()
                 raise BadBlock(f"a block longer than the {self._max_bytes} bytes that were announced")
-            self._sink.take(buffer[:count])
+            self._sink.append(buffer[:count])
 
     def _check_reply_head(self, head: ReplyHead) -> int | None:
         """Check status and range against what was asked; the block's length (0: not said), None where there

@@ -172,7 +172,7 @@ class Connection:
         try:
             return await self._receive_block(self, cid, sink)
         finally:
-            self.bytes_in += max(0, sink.length - sink.had)
+            self.bytes_in += max(0, sink.length - sink.resumed_bytes)
 
     async def close(self, code: CloseCode, reason: str) -> None:
         """End the connection and say why; returns at once."""

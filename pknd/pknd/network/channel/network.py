@@ -47,7 +47,7 @@ from pknd.network.channel.registry import ConnectionRegistry
 from pknd.network.channel.route import DIALLED_ROUTE, Route, RouteKind
 from pknd.network.channel.tickets import Tickets
 from pknd.network.channel.tls import make_certificate, server_context
-from pknd.storage.config.settings import Listen
+from pknd.storage.config.settings import ListenAddress
 
 _TOKEN_BYTES = 32
 _ADMISSION_SECONDS = 20.0
@@ -153,7 +153,7 @@ class Network:
         """Opens a connection for blocks to a peer that may be behind a router."""
         self.is_lan_denied: Callable[[], bool] = lambda: False
         """Tells whether the system denies this program the local network."""
-        self.pending_address: Listen | None = None
+        self.pending_address: ListenAddress | None = None
         """The address to listen on, while this machine lacks it."""
         self.gate: StrangerGate | None = None
         self._awaiting_admission = 0
@@ -180,7 +180,9 @@ class Network:
         """Return the authors of all connected devices."""
         return frozenset(connection.peer.author for connection in self.connections.values())
 
-    async def start(self, listen: Listen, handlers: ChannelHandlers, *, may_wait: bool = False) -> None:
+    async def start(
+        self, listen: ListenAddress, handlers: ChannelHandlers, *, may_wait: bool = False
+    ) -> None:
         """Listen, and let `handlers` react to peers. `may_wait` leaves an absent address to `listen`.
 
         Raises:
@@ -197,7 +199,7 @@ class Network:
         dial_client = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
         self._clients = _Clients(dial_client, BulkClient(self._limits))
 
-    async def listen(self, listen: Listen) -> None:
+    async def listen(self, listen: ListenAddress) -> None:
         """Open the listener; raises PortInUse."""
         sockets = open_listening_sockets(listen)
         self.pending_address, self.port = None, sockets[0].getsockname()[1]

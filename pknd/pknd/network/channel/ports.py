@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_system import system
 from pknd.base.errors import DomainError
-from pknd.storage.config.settings import DEFAULT_PORT, Listen
+from pknd.storage.config.settings import DEFAULT_PORT, ListenAddress
 
 PORT_TAKEN_ERRNOS = frozenset({errno.EADDRINUSE, errno.EACCES})
 """Windows denies the ports that Hyper-V has reserved."""
@@ -22,7 +22,7 @@ _NO_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EP
 class PortInUse(DomainError):
     """It cannot be listened where it was asked for."""
 
-    def __init__(self, listen: Listen, problem: str) -> None:
+    def __init__(self, listen: ListenAddress, problem: str) -> None:
         super().__init__(
             "port-in-use",
             f"cannot listen on {listen}: {problem}",
@@ -37,7 +37,7 @@ class AddressUnavailable(PortInUse):
     """No adapter has the address, as before a VPN is up."""
 
 
-def open_listening_sockets(listen: Listen) -> list[socket.socket]:
+def open_listening_sockets(listen: ListenAddress) -> list[socket.socket]:
     """Sockets for an address, or for all of IPv4 and of IPv6, at one port; the default port gives way to the
     next free one.
 

@@ -16,10 +16,10 @@ from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk, check_length
 from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks, set_complete
-from pknd.storage.store.contents.reading import missing_block
-from pknd.storage.store.errors import translated
-from pknd.storage.store.records.lookup import get_row, is_in_row
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_blocks, set_complete
+from pknd.storage.store.contents.reading import first_missing_block
+from pknd.storage.store.errors import translate_error
+from pknd.storage.store.records.lookup import get_by_rowid, is_in_row
 from pknd.storage.store.rows import select_in
 
 _MAX_AWAITED_CONTENTS = 100_000
@@ -89,7 +89,7 @@ class AwaitedContents:
             records,
         )
         for (row,) in rows:
-            stored = get_row(db, int(str(row)))
+            stored = get_by_rowid(db, int(str(row)))
             if stored is None or not isinstance(item := stored.record.body, Item) or item.payload is None:
                 continue
             try:
@@ -105,10 +105,10 @@ class AwaitedContents:
         files = self._env.store.files
         try:
             for cid, block, _ in blocks:
-                if len(block) > IN_ROW_BYTES:
+                if len(block) > MAX_IN_ROW_BYTES:
                     files.write(cid, block)
         except OSError as error:
-            raise translated(error, self._env.store.path) from error
+            raise translate_error(error, self._env.store.path) from error
 
     def _commit_blocks(
         self,
@@ -129,7 +129,10 @@ class AwaitedContents:
         completed_rows = []
         for content in complete:
             # Retention may have removed a block meanwhile.
-            if is_in_row(db, content.id, content.row) and missing_block(db, files, content.payload) is None:
+            if (
+                is_in_row(db, content.id, content.row)
+                and first_missing_block(db, files, content.payload) is None
+            ):
                 set_complete(db, content.row)
                 completed_rows.append(content.row)
         return completed_rows

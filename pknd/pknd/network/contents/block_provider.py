@@ -14,7 +14,7 @@ from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
 from pknd.network.channel.connection import Connection
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import get_block, scopes_using, uses_in_rows
+from pknd.storage.store.contents.blocks import get_block, list_in_row_block_uses, scopes_using_block
 from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_originals
 
 _READ_THREADS = 3
@@ -40,8 +40,8 @@ class BlockProvider:
         """Tell the peer which blocks it can have. A block that it may not see counts as missing."""
 
         def read_scopes(db: sqlite3.Connection) -> list[set[bytes]]:
-            unreadable = cids_of_lost_originals(db, have.cids) | self._env.store.files.spoiled
-            return [set() if cid in unreadable else scopes_using(db, cid) for cid in have.cids]
+            unreadable = cids_of_lost_originals(db, have.cids) | self._env.store.files.damaged_cids
+            return [set() if cid in unreadable else scopes_using_block(db, cid) for cid in have.cids]
 
         scopes = await self._env.store.read(read_scopes)
         return m.Holds(bytes(self._may_see_any(connection, block_scopes) for block_scopes in scopes))
@@ -57,7 +57,7 @@ class BlockProvider:
         visible_scopes = frozenset(scope for scope in self._recent_scopes if self._may_see(connection, scope))
 
         def read_if_visible(db: sqlite3.Connection) -> tuple[set[bytes], bytes | None]:
-            scopes = scopes_using(db, cid)
+            scopes = scopes_using_block(db, cid)
             if scopes.isdisjoint(visible_scopes):
                 return scopes, None
             return scopes, slot.value or get_block(db, files, cid)
@@ -65,7 +65,7 @@ class BlockProvider:
         loop = asyncio.get_running_loop()
         try:
             scopes, block = await loop.run_in_executor(
-                self._threads, self._env.store.read_now, read_if_visible
+                self._threads, self._env.store.read_blocking, read_if_visible
             )
             if block is None and scopes.isdisjoint(visible_scopes) and self._may_see_any(connection, scopes):
                 self._recent_scopes = [
@@ -74,7 +74,7 @@ class BlockProvider:
                 ][:_MAX_RECENT_SCOPES]
                 visible_scopes = frozenset(scopes)
                 _, block = await loop.run_in_executor(
-                    self._threads, self._env.store.read_now, read_if_visible
+                    self._threads, self._env.store.read_blocking, read_if_visible
                 )
         except OriginalChanged as error:
             log.event("block.original_changed", path=str(error.path))
@@ -84,7 +84,7 @@ class BlockProvider:
     async def give_small(self, connection: Connection, get: m.Get) -> m.Blocks:
         """Return the small blocks that the peer may have, as many as fit into one reply."""
         store = self._env.store
-        uses = await store.read(lambda db: uses_in_rows(db, get.cids))
+        uses = await store.read(lambda db: list_in_row_block_uses(db, get.cids))
         visible_scopes = {
             scope for scope in {scope for _, _, scope in uses} if self._may_see(connection, scope)
         }

@@ -18,9 +18,9 @@ from pknd.base.threads import over
 from pknd.base.wakeup import Wakeup
 from pknd.network.contents.fetched_item import FetchedItem
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import put_block, put_files
+from pknd.storage.store.contents.blocks import put_block, register_block_files
 from pknd.storage.store.contents.partials import PartialFile
-from pknd.storage.store.errors import translated
+from pknd.storage.store.errors import translate_error
 
 _MAX_GROUP_BLOCKS = 16
 """16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
@@ -76,7 +76,7 @@ class BlockWriter:
 
     def put(self, received: ReceivedBlock) -> None:
         if isinstance(received.block, PartialFile):
-            self._pending_syncs[received.block] = self._env.store.files.sync(received.block)
+            self._pending_syncs[received.block] = self._env.store.files.start_sync(received.block)
         self._waiting.append(received)
         self._block_added.set()
 
@@ -135,7 +135,7 @@ class BlockWriter:
 
         def insert_blocks(db: sqlite3.Connection) -> set[Cid]:
             written_cids = set(
-                put_files(
+                register_block_files(
                     db,
                     store.files,
                     [
@@ -162,9 +162,9 @@ class BlockWriter:
         try:
             for _, block in blocks:
                 self._pending_syncs[block].result()
-            files.adopt(blocks)
+            files.move_into_place(blocks)
         except OSError as error:
-            raise translated(error, self._env.store.path) from error
+            raise translate_error(error, self._env.store.path) from error
         for _, block in blocks:
             del self._pending_syncs[block]
             block.close()

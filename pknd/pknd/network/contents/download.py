@@ -24,9 +24,9 @@ from pknd.network.contents.fetched_item import FetchedItem
 from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES, bytes_used
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, sum_record_bytes
 from pknd.storage.store.contents.partials import PartialFile
-from pknd.storage.store.errors import translated
+from pknd.storage.store.errors import translate_error
 from pknd.storage.store.records.lookup import StoredRecord
 
 STALL_TIMEOUT_S = 30.0
@@ -132,7 +132,7 @@ class ContentDownload:
             BadManifest: its author's tree is invalid. ItemGone. DiskFull. NothingStays.
         """
         self._missing.start_walk()
-        self.done_bytes = await self._env.store.read(lambda db: bytes_used(db, self._item.row))
+        self.done_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, self._item.row))
         self.changes.notify()
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -147,7 +147,7 @@ class ContentDownload:
             raise _first_error(group) from None
         finally:
             await self._writer.close()
-            if self.total_bytes > IN_ROW_BYTES:
+            if self.total_bytes > MAX_IN_ROW_BYTES:
                 await asyncio.to_thread(self._env.store.files.partials.trim)
             self.changes.notify()
         return complete
@@ -223,7 +223,7 @@ class ContentDownload:
         for (connection, cid), fetch in self._fetches.items():
             if fetch.partial_file is not None:
                 self._schedule.moved(
-                    connection, cid, max(0, fetch.partial_file.length - fetch.partial_file.had), now
+                    connection, cid, max(0, fetch.partial_file.length - fetch.partial_file.resumed_bytes), now
                 )
 
     def _apply_effect(
@@ -282,7 +282,7 @@ class ContentDownload:
             await connection.close(CloseCode.BAD_RECORD, str(error))
             self._schedule.leave(connection)
         except OSError as error:
-            self._failure = translated(error, self._env.store.path)
+            self._failure = translate_error(error, self._env.store.path)
         finally:
             del self._fetches[key]
         if loss is not None:
@@ -301,7 +301,7 @@ class ContentDownload:
 
     async def _receive_block(self, connection: Connection, wanted: WantedBlock) -> Loss | None:
         """None: it came, and can stand in its place."""
-        if wanted.most_bytes <= IN_ROW_BYTES:
+        if wanted.most_bytes <= MAX_IN_ROW_BYTES:
             block = await connection.fetch_block(wanted.cid, max_bytes=BLOCK_BYTES)
             if block is None:
                 return Loss.ABSENT
@@ -309,7 +309,7 @@ class ContentDownload:
             self._on_block_received(connection, ReceivedBlock(wanted.cid, block), len(block))
             return None
         partials = self._env.store.files.partials
-        partial_file = partials.open(wanted.cid, most_bytes=BLOCK_BYTES)
+        partial_file = partials.open(wanted.cid, max_bytes=BLOCK_BYTES)
         self._fetches[connection, wanted.cid].partial_file = partial_file
         try:
             if not await connection.receive_block(wanted.cid, partial_file):
@@ -325,7 +325,7 @@ class ContentDownload:
         self._on_block_received(
             connection,
             ReceivedBlock(wanted.cid, partial_file),
-            max(0, partial_file.length - partial_file.had),
+            max(0, partial_file.length - partial_file.resumed_bytes),
         )
         return None
 

@@ -47,17 +47,17 @@ from pknd.network.retention import Retention
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.blocks import bytes_used, is_complete
+from pknd.storage.store.contents.blocks import is_complete, sum_record_bytes
+from pknd.storage.store.contents.damaged_blocks import mark_damaged_as_missing
 from pknd.storage.store.contents.missing import (
     MissingContent,
+    missing_content_rows,
     missing_contents,
-    missing_rows,
-    missing_rows_of,
+    missing_rows_by_authors,
 )
-from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
-from pknd.storage.store.records.lookup import StoredRecord, get_row, is_in_row
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, is_in_row
 from pknd.storage.store.records.supplied import copy_of, is_shared
-from pknd.storage.store.rows import parts
+from pknd.storage.store.rows import slice_into_batches
 
 BACKGROUND_BYTES = 64 * 1024
 """Texts up to this size are fetched in the background, if their author is near enough. Own contents always
@@ -176,7 +176,7 @@ class Fetcher:
         """Note that the texts of received records will be fetched soon, if their authors are near."""
         view = self._people.view
         if any(record.author in view.distances or record.author in view.writers for record in records):
-            self._has_new_work |= bool(self._env.store.changes.missed)
+            self._has_new_work |= bool(self._env.store.changes.missing_content_rows)
 
     async def run(self) -> None:
         """Fetch texts in the background, a step at a time. New rounds go before those in progress."""
@@ -187,7 +187,9 @@ class Fetcher:
         )
         waiting, active = list[_FetchRound](), deque[tuple[_FetchRound, AsyncIterator[bool]]]()
         while True:
-            self._has_new_work &= bool(self._env.store.changes.missed or (active and active[0][0].is_first))
+            self._has_new_work &= bool(
+                self._env.store.changes.missing_content_rows or (active and active[0][0].is_first)
+            )
             if self._wake.is_set() or not active:
                 delays = (round_.due_at - clock() for round_ in waiting)
                 await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), gather=_GATHER_S)
@@ -299,7 +301,7 @@ class Fetcher:
     ) -> bool:
         # The ceiling is for the contents of others.
         if size > BACKGROUND_BYTES and stored.record.author != self._env.keys.author:
-            stored_bytes = await self._env.store.read(lambda db: bytes_used(db, stored.rowid))
+            stored_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, stored.rowid))
             await self._retention.make_room(max(0, download.total_bytes - stored_bytes))
         if stored.record.author not in self._people.view.known:
             download.allowed_sources = await self._env.store.read(
@@ -353,14 +355,17 @@ class Fetcher:
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
         """Update `size_limits`, and return the rows whose content has gone missing, or is now within them."""
         store, me, new_limits = self._env.store, self._env.keys.author, await self._compute_size_limits()
-        if store.files.spoiled and self._connections():
+        if store.files.damaged_cids and self._connections():
             # Blocks of own items are let go only on request: perhaps no other device has them.
-            await store.write(lambda db: let_go_of_spoiled(db, store.files, unless_of=me))
-        rows = {store.changes.missed.popleft() for _ in range(len(store.changes.missed))}
+            await store.write(lambda db: mark_damaged_as_missing(db, store.files, except_author=me))
+        rows = {
+            store.changes.missing_content_rows.popleft()
+            for _ in range(len(store.changes.missing_content_rows))
+        }
         if raised_authors := [
             author for author, size in new_limits.items() if size > size_limits.get(author, 0)
         ]:
-            rows.update(await store.read(partial(missing_rows_of, authors=raised_authors)))
+            rows.update(await store.read(partial(missing_rows_by_authors, authors=raised_authors)))
         size_limits.clear()
         size_limits.update(new_limits)
         return rows
@@ -384,17 +389,17 @@ class Fetcher:
                 and content.id not in self._skipped_records
             ]
 
-        rows = [] if not peers else await read(missing_rows) if round_.peer else round_.rows
+        rows = [] if not peers else await read(missing_content_rows) if round_.peer else round_.rows
         if round_.peer or not round_.is_first:
             # Most of these are still nowhere, and one request asks for many.
             candidate_rows, rows, round_.rows = rows, [], []
-            for part in parts(candidate_rows, MAX_IDS_PER_REQUEST):
+            for part in slice_into_batches(candidate_rows, MAX_IDS_PER_REQUEST):
                 contents = await read(partial(find_eligible, rows=part))
                 round_.rows += [] if round_.peer else [content.row for content in contents]
                 rows += [content.row for content in await self._filter_obtainable(contents, peers)]
                 self._has_new_work |= round_.is_first and bool(rows)
                 yield True
-        for part in parts(
+        for part in slice_into_batches(
             await read(lambda db: [content.row for content in find_eligible(db, rows)]), MAX_IDS_PER_REQUEST
         ):
             contents = await read(partial(find_eligible, rows=part))
@@ -413,7 +418,7 @@ class Fetcher:
         doubtful = {
             content.cid
             for content in contents
-            if not content.is_begun and (content.signer not in devices or content.row in withheld)
+            if not content.is_partly_stored and (content.signer not in devices or content.row in withheld)
         }
         unavailable = await find_unavailable_blocks(peers, doubtful)
         return [content for content in contents if content.cid not in unavailable]
@@ -440,7 +445,7 @@ class Fetcher:
         batch_size = (
             _DOWNLOAD_SLOTS if any(content.size > BACKGROUND_BYTES for content in obtainable) else _BATCH_SIZE
         )
-        for batch in parts(obtainable, batch_size):
+        for batch in slice_into_batches(obtainable, batch_size):
             await self._download_batch(await read(partial(_read_current_records, contents=batch)))
             yield
 
@@ -506,7 +511,7 @@ def _payload_size(record: Record) -> int:
 
 def _read_current_records(db: sqlite3.Connection, contents: Sequence[MissingContent]) -> list[StoredRecord]:
     """Read records by row and id, without those that were retracted or replaced since they were listed."""
-    candidates = ((get_row(db, content.row), content.id) for content in contents)
+    candidates = ((get_by_rowid(db, content.row), content.id) for content in contents)
     return [
         stored
         for stored, cid in candidates

@@ -27,10 +27,10 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.circle_contents import Content
-from pknd.storage.store.contents.missing import missing_contents, missing_rows
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.rows import parts
+from pknd.storage.store.contents.circle_contents import CircleContent
+from pknd.storage.store.contents.missing import missing_content_rows, missing_contents
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.rows import slice_into_batches
 
 _FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS = 1.0, 3600.0
 MAX_CONTENT_DIVISOR = 10
@@ -198,18 +198,18 @@ class ContentMirror:
             return []
         trusted, max_size = (
             self._people.view.trusted,
-            config.disk_ceiling(self._env.home) // MAX_CONTENT_DIVISOR,
+            config.disk_limit(self._env.home) // MAX_CONTENT_DIVISOR,
         )
         missing = await self._env.store.read(
             lambda db: [
                 content.id
-                for content in missing_contents(db, missing_rows(db))
+                for content in missing_contents(db, missing_content_rows(db))
                 if content.author in trusted and content.size <= max_size
             ]
         )
         return missing[: _BATCH_SIZE + len(self._retries)]
 
-    def _filter_due(self, contents: Sequence[Content]) -> list[Content]:
+    def _filter_due(self, contents: Sequence[CircleContent]) -> list[CircleContent]:
         return [content for content in contents if not self._retries.seconds_until_due(content.id)]
 
     def _seconds_until_duty(self, duty: CopyDuty) -> float:
@@ -223,9 +223,11 @@ class ContentMirror:
         while self._env.monotonic() < deadline:
             yield
 
-    async def _fetch_texts(self, texts: Sequence[Content]) -> None:
+    async def _fetch_texts(self, texts: Sequence[CircleContent]) -> None:
         done_rows, peers = set[int](), list(self._network.connections.values())
-        for part in parts([text for text in texts if text.size <= BACKGROUND_BYTES], _BATCH_SIZE):
+        for part in slice_into_batches(
+            [text for text in texts if text.size <= BACKGROUND_BYTES], _BATCH_SIZE
+        ):
             if await self._retention.has_room(sum(text.size for text in part)):
                 for request in batch_small_contents(
                     await self._env.store.read(partial(_read_records, contents=part))
@@ -252,7 +254,7 @@ class ContentMirror:
         stored_files = []
         for (turns, file), _ in zip(duties, self._time_slice(), strict=False):
             # Only the first in the order dial a holder. Hundreds would push out its neighbours.
-            if file.is_here or (
+            if file.is_stored or (
                 await self._retention.has_room(file.size, _FILES_SHARE)
                 and await self._fetch(file.id, dial=not turns)
             ):
@@ -261,14 +263,14 @@ class ContentMirror:
         await self._announce_copies(stored_files, is_stored=True)
 
     async def _fetch(self, version: Cid, *, dial: bool = False) -> bool:
-        stored = await self._env.store.read(lambda db: get(db, version))
+        stored = await self._env.store.read(lambda db: get_record(db, version))
         try:
             return stored is not None and await self._fetcher.fetch(stored, _FETCH_TIMEOUT_SECONDS, dial=dial)
         except DomainError as error:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)
             return False
 
-    async def _announce_copies(self, files: Sequence[Content], *, is_stored: bool) -> None:
+    async def _announce_copies(self, files: Sequence[CircleContent], *, is_stored: bool) -> None:
         """Tell the members that files are here, or no longer."""
 
         def write_statements(db: sqlite3.Connection) -> list[Record]:
@@ -290,9 +292,9 @@ class ContentMirror:
             return written
 
         # After a restore the circle's key may be an outdated one.
-        if files and not self._env.store.pause.is_on:
+        if files and not self._env.store.pause.is_active:
             self._announce(await self._env.store.write(write_statements))
 
 
-def _read_records(db: sqlite3.Connection, contents: Sequence[Content]) -> list[Record]:
-    return [stored.record for content in contents if (stored := get(db, content.id)) is not None]
+def _read_records(db: sqlite3.Connection, contents: Sequence[CircleContent]) -> list[Record]:
+    return [stored.record for content in contents if (stored := get_record(db, content.id)) is not None]

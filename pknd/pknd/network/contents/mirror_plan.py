@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import dataclass
 from pknd.social.circles.holders import kept_files
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.contents.circle_contents import Content, missing_texts
+from pknd.storage.store.contents.circle_contents import CircleContent, missing_texts
 
 STATEMENT_RENEWAL_MS = 30 * 24 * 3_600_000
 STATEMENT_LIFETIME_MS = 3 * STATEMENT_RENEWAL_MS
@@ -22,16 +22,16 @@ class CopyDuty(NamedTuple):
     """A file to fetch if it is missing, and to confirm, after so many turns."""
 
     turns_to_wait: int
-    content: Content
+    content: CircleContent
 
 
 @dataclass(slots=True)
 class MirrorPlan:
     """`texts` are missing, `lost_files` are files to disown."""
 
-    texts: list[Content] = field(default_factory=list)
+    texts: list[CircleContent] = field(default_factory=list)
     files: list[CopyDuty] = field(default_factory=list)
-    lost_files: list[Content] = field(default_factory=list)
+    lost_files: list[CircleContent] = field(default_factory=list)
 
 
 def plan_mirror(
@@ -43,7 +43,7 @@ def plan_mirror(
     plan = MirrorPlan(missing_texts(db, view.circles))
     for file in kept_files(db, view, view.circles, now=now):
         content, announced_at, holders = file.content, file.copies.get((me, device)), file.holders
-        if announced_at is not None and not content.is_here:
+        if announced_at is not None and not content.is_stored:
             plan.lost_files.append(content)
         elif announced_at is not None:
             if now - announced_at > STATEMENT_RENEWAL_MS and (

@@ -13,16 +13,16 @@ from pknd.network.contents.block_writer import ReceivedBlock
 from pknd.network.contents.fetched_item import FetchedItem
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import (
-    HeldBlock,
-    count_used,
+    StoredBlock,
+    attach_stored_blocks,
+    count_record_blocks,
+    find_stored_blocks,
     get_block,
-    held_blocks,
     set_complete,
-    use_blocks,
 )
-from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original
-from pknd.storage.store.contents.reading import missing_block
-from pknd.storage.store.errors import NothingStays
+from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original_error
+from pknd.storage.store.contents.reading import first_missing_block
+from pknd.storage.store.errors import ReadBackFailed
 
 WINDOW_BLOCKS = 256
 """Blocks that are looked for at a time: one `have` message."""
@@ -120,19 +120,22 @@ class MissingBlocks:
         Retention may have removed a block meanwhile, or the disk may have damaged one.
 
         Raises:
-            NothingStays: blocks were gone again too often.
+            ReadBackFailed: blocks were gone again too often.
         """
         files, row, payload = self._env.store.files, self._item.row, self._payload
 
         def count_if_complete(db: sqlite3.Connection) -> int | None:
-            if missing_block(db, files, payload) is not None or lost_original(db, row) is not None:
+            if (
+                first_missing_block(db, files, payload) is not None
+                or lost_original_error(db, row) is not None
+            ):
                 return None
-            return count_used(db, row)
+            return count_record_blocks(db, row)
 
         count = await self._env.store.read(count_if_complete)
 
         def mark_if_unchanged(db: sqlite3.Connection) -> bool:
-            if count is None or count_used(db, row) != count:
+            if count is None or count_record_blocks(db, row) != count:
                 return False
             set_complete(db, row)
             return True
@@ -147,16 +150,16 @@ class MissingBlocks:
     def _count_rescan(self) -> None:
         self._rescan_count += 1
         if self._rescan_count > _MAX_RESCANS:
-            raise NothingStays(self._env.store.path)
+            raise ReadBackFailed(self._env.store.path)
 
     async def _skip_stored_blocks(self, unchecked: Sequence[WantedBlock]) -> None:
         files, row = self._env.store.files, self._item.row
 
-        def read_stored(db: sqlite3.Connection) -> tuple[dict[Cid, HeldBlock], dict[Cid, bytes]]:
+        def read_stored(db: sqlite3.Connection) -> tuple[dict[Cid, StoredBlock], dict[Cid, bytes]]:
             # Blocks that the disk has damaged, and those of an own file that has changed, count as missing.
             cids = {wanted.cid for wanted in unchecked}
-            stored_blocks = held_blocks(
-                db, cids - files.spoiled - cids_of_lost_originals(db, cids), record=row
+            stored_blocks = find_stored_blocks(
+                db, cids - files.damaged_cids - cids_of_lost_originals(db, cids), record=row
             )
             manifests = {}
             for wanted in unchecked:
@@ -181,4 +184,4 @@ class MissingBlocks:
                     self._count_rescan()
                 self._missing.add(wanted.cid)
         if unused := [cid for cid, block in stored_blocks.items() if not block.is_used]:
-            await self._item.write(lambda db: use_blocks(db, unused, record=row))
+            await self._item.write(lambda db: attach_stored_blocks(db, unused, record=row))

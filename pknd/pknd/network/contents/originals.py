@@ -12,9 +12,9 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.storage.store.contents.blocks import read_own_file
+from pknd.storage.store.contents.blocks import read_own_file_chunk
 from pknd.storage.store.contents.originals import OriginalChanged, lost_own_files
-from pknd.storage.store.contents.own_pieces import Piece, unpacked
+from pknd.storage.store.contents.own_pieces import Piece, decode_pieces
 from pknd.storage.store.store import Store
 
 
@@ -63,7 +63,7 @@ def _find_touched_files(db: sqlite3.Connection, record_rows: Sequence[int]) -> l
                     size,
                     file_stat.st_mtime_ns,
                     key,
-                    unpacked(pieces),
+                    decode_pieces(pieces),
                     tuple((position, Cid(cid)) for position, cid in blocks),
                 )
     return list(files.values())
@@ -80,7 +80,9 @@ def _update_mtime(db: sqlite3.Connection, file: _TouchedFile) -> None:
 def _has_same_bytes(file: _TouchedFile) -> bool:
     try:
         for position, cid in file.blocks:
-            read_own_file(file.path, file.size, file.mtime_ns, file.key, position, cid, pieces=file.pieces)
+            read_own_file_chunk(
+                file.path, file.size, file.mtime_ns, file.key, position, cid, pieces=file.pieces
+            )
     except OriginalChanged:
         return False
     return True

@@ -41,7 +41,9 @@ class ReadAhead:
             self._prefetch_task.cancel()
 
     async def _read(self, cid: Cid) -> bytes | None:
-        return await asyncio.to_thread(self._store.read_now, lambda db: get_block(db, self._store.files, cid))
+        return await asyncio.to_thread(
+            self._store.read_blocking, lambda db: get_block(db, self._store.files, cid)
+        )
 
 
 def _ignore_exception(task: asyncio.Future[bytes | None]) -> None:

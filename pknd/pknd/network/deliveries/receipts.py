@@ -21,8 +21,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records import deliveries
-from pknd.storage.store.records.deliveries import PUBLIC, Holding, PendingDelivery, Stage
-from pknd.storage.store.rows import parts
+from pknd.storage.store.records.deliveries import (
+    PUBLIC_AUDIENCE,
+    DeliveryStage,
+    PendingDelivery,
+    ReceiptState,
+)
+from pknd.storage.store.rows import slice_into_batches
 
 _GATHER_SECONDS = 0.3
 """Time for the peer to store a new record and fetch its text."""
@@ -33,9 +38,9 @@ _REPLY_SECONDS = 10.0
 _STALLED_MS = 15_000
 """A reader who wants a text fetches it far sooner."""
 _ON_OWN_DEVICES_ONLY = {
-    (Stage.LOCAL, m.Receipt.HELD),
-    (Stage.LOCAL, m.Receipt.WAITING),
-    (Stage.UNKNOWN, m.Receipt.WAITING),
+    (DeliveryStage.LOCAL, m.Receipt.HELD),
+    (DeliveryStage.LOCAL, m.Receipt.WAITING),
+    (DeliveryStage.UNKNOWN, m.Receipt.WAITING),
 }
 """Stages and receipts of an own device which show that only the user's devices have a record."""
 
@@ -87,15 +92,19 @@ class Receipts:
         """Tell an author which of their records are here."""
         author = connection.peer.author
 
-        def receipt_for(holding: Holding | None) -> m.Receipt:
+        def receipt_for(holding: ReceiptState | None) -> m.Receipt:
             if holding is None or not self._may_see(connection, holding.scope):
                 return m.Receipt.MISSING
-            if author != self._people.view.me or not holding.is_current or holding.stage == Stage.UNKNOWN:
+            if (
+                author != self._people.view.me
+                or not holding.is_current
+                or holding.stage == DeliveryStage.UNKNOWN
+            ):
                 return m.Receipt.HELD
             return m.Receipt.DELIVERED if holding.stage is None else m.Receipt.WAITING
 
         holdings = await self._store.read(
-            lambda db: [deliveries.holding_of(db, cid, author) for cid in request.ids]
+            lambda db: [deliveries.receipt_state_of(db, cid, author) for cid in request.ids]
         )
         return m.Holds(bytes(map(receipt_for, holdings)))
 
@@ -115,21 +124,21 @@ class Receipts:
         view, peer = self._people.view, connection.peer.author
 
         def list_pending(db: sqlite3.Connection) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
-            audiences = deliveries.waiting_audiences(db)
+            audiences = deliveries.pending_audiences(db)
             peer_audiences = [
                 audience for audience in audiences if peer == view.me or peer in recipients(view, audience)
             ]
-            public = deliveries.waiting_in_public(db) if PUBLIC in peer_audiences else []
-            return deliveries.waiting_for(db, peer_audiences) if peer_audiences else [], public
+            public = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in peer_audiences else []
+            return deliveries.pending_deliveries(db, peer_audiences) if peer_audiences else [], public
 
         waiting, public = await self._store.read(list_pending) if peer in view.neighbours else ([], [])
         try:
-            for part in parts(waiting, m.MAX_IDS_PER_REQUEST):
+            for part in slice_into_batches(waiting, m.MAX_IDS_PER_REQUEST):
                 await self._store_receipts(
                     part, await self._request_receipts(connection, part), is_own_device=peer == view.me
                 )
             # `arrived` is for sealed records only.
-            for part in parts(public, m.MAX_IDS_PER_REQUEST):
+            for part in slice_into_batches(public, m.MAX_IDS_PER_REQUEST):
                 await self._store_receipts(
                     part, await self._probe_holdings(connection, part), is_own_device=peer == view.me
                 )
@@ -145,16 +154,16 @@ class Receipts:
         delivered, copied = [], []
         for record, receipt in zip(pending, receipts, strict=False):
             if receipt == (m.Receipt.DELIVERED if is_own_device else m.Receipt.HELD):
-                delivered.append(record.sealed)
+                delivered.append(record.sealed_id)
             elif is_own_device and (record.stage, receipt) in _ON_OWN_DEVICES_ONLY:
-                copied.append(record.sealed)
+                copied.append(record.sealed_id)
         if delivered:
-            await self._store.write(partial(deliveries.note_receipts, sealed=delivered))
+            await self._store.write(partial(deliveries.record_receipts, sealed_ids=delivered))
         if copied:
-            await self._store.write(partial(deliveries.note_on_own_devices, sealed=copied))
+            await self._store.write(partial(deliveries.mark_on_own_devices, sealed_ids=copied))
 
     async def _request_receipts(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
-        request = m.Arrived(tuple(record.sealed for record in pending))
+        request = m.Arrived(tuple(record.sealed_id for record in pending))
         reply = await connection.request(request, timeout_s=_REPLY_SECONDS)
         return reply.held if isinstance(reply, m.Holds) else await self._probe_holdings(connection, pending)
 
@@ -162,24 +171,30 @@ class Receipts:
         """Find out what a release before 0.5 holds: it names its blocks, and gives its records back."""
         # Such a device of the user can tell no more than that it has a copy.
         is_own_device = connection.peer.author == self._people.view.me
-        candidates = [record for record in pending if not is_own_device or record.stage == Stage.LOCAL]
+        candidates = [
+            record for record in pending if not is_own_device or record.stage == DeliveryStage.LOCAL
+        ]
         blocks = await self._store.read(
             lambda db: {
-                delivery.sealed: deliveries.last_blocks(db, delivery.row, m.MAX_IDS_PER_REQUEST)
+                delivery.sealed_id: deliveries.last_blocks(db, delivery.row, m.MAX_IDS_PER_REQUEST)
                 for delivery in candidates
             }
         )
         confirmed: set[bytes] = set()
-        for part in parts([cid for cids in blocks.values() for cid in cids], m.MAX_IDS_PER_REQUEST):
+        for part in slice_into_batches(
+            [cid for cids in blocks.values() for cid in cids], m.MAX_IDS_PER_REQUEST
+        ):
             reply = await connection.request(m.Have(tuple(part)), timeout_s=_REPLY_SECONDS)
             if isinstance(reply, m.Holds):
                 confirmed.update(cid for cid, is_stored in zip(part, reply.held, strict=False) if is_stored)
         if complete_ids := tuple(sealed for sealed, cids in blocks.items() if confirmed.issuperset(cids)):
             async for records in fetch_records(connection, m.Fetch(complete_ids), timeout_s=_REPLY_SECONDS):
                 confirmed.update(map(dag_cbor_cid, records.blocks))
-        return bytes(record.sealed in confirmed for record in pending)
+        return bytes(record.sealed_id in confirmed for record in pending)
 
 
 def recipients(view: PeopleView, audience: str) -> frozenset[AuthorId]:
     """Return the people whose receipt counts."""
-    return (view.neighbours - {view.me} if audience == PUBLIC else view.readers(audience)) - view.blocked
+    return (
+        view.neighbours - {view.me} if audience == PUBLIC_AUDIENCE else view.readers(audience)
+    ) - view.blocked

@@ -31,23 +31,27 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import (
-    Stage,
-    Tally,
+    DeliveryStage,
+    UndeliveredCounts,
     comment_stages,
     count_undelivered,
+    delivery_stages,
     linked_files,
-    stages_of,
-    waiting_stage,
+    pending_stage,
 )
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.social.circle_members import changes_after
-from pknd.storage.store.social.peers import last_heard
+from pknd.storage.store.social.circle_members import member_changes_after
+from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.store import Store
 
 SAFE, FAILING = "safe", "failing"
-_STAGE_NAMES: Mapping[int, str] = {Stage.LOCAL: LOCAL, Stage.OWN_DEVICES: OWN_DEVICES, Stage.MAILBOX: MAILBOX}
+_STAGE_NAMES: Mapping[int, str] = {
+    DeliveryStage.LOCAL: LOCAL,
+    DeliveryStage.OWN_DEVICES: OWN_DEVICES,
+    DeliveryStage.MAILBOX: MAILBOX,
+}
 _RECEIPT_WAIT_SECONDS = 0.3
 _MAILBOX_WAIT_SECONDS = 3.0
 _SHUTDOWN_WAIT_SECONDS = 2.0
@@ -86,9 +90,9 @@ class Deliveries:
     ) -> None:
         self._mailboxes = mailboxes
         self._store, self._people, self._network, self._receipts = store, people, network, receipts
-        self._counts: list[Tally] = []
+        self._counts: list[UndeliveredCounts] = []
         self._counts_stamp = self._stage_stamp = -1
-        self._team_stage: Stage | None = None
+        self._team_stage: DeliveryStage | None = None
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
         """Count what waits. This reads the store only after a change."""
@@ -134,7 +138,7 @@ class Deliveries:
         if self._mailboxes.list_problems():
             return FAILING
         if (stamp := self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)) != self._stage_stamp:
-            work = partial(waiting_stage, audiences=self._people.view.circles)
+            work = partial(pending_stage, audiences=self._people.view.circles)
             self._team_stage, self._stage_stamp = await self._store.read(work), stamp
         if self._team_stage is not None:
             return _STAGE_NAMES.get(self._team_stage)
@@ -148,11 +152,11 @@ class Deliveries:
         }
 
         def work(db: sqlite3.Connection) -> bool:
-            last_seen = last_heard(db)
+            last_seen = last_heard_times(db)
             return any(
                 all(last_seen.get(person, 0) < change.time for person in offline_teams[change.circle])
-                for change in changes_after(db, 0)
-                if change.circle in offline_teams and not change.present
+                for change in member_changes_after(db, 0)
+                if change.circle in offline_teams and not change.is_member
             )
 
         return any(view.circles[team].former for team in offline_teams) and await self._store.read(work)
@@ -176,7 +180,7 @@ class Deliveries:
         # A damaged store must not keep the daemon from ending. Every command tells of it.
         with suppress(DomainError):
             await self._mailboxes.flush()
-            await self._store.changes.until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
+            await self._store.changes.wait_until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
             return await self.undelivered()
         return ()
 
@@ -186,7 +190,9 @@ class Deliveries:
         offline_teams = {
             team: people for team, people in view.colleagues.items() if online.isdisjoint(people)
         }
-        last_seen = await self._store.read(last_heard) if offline_teams and not self._store.is_damaged else {}
+        last_seen = (
+            await self._store.read(last_heard_times) if offline_teams and not self._store.is_damaged else {}
+        )
         return tuple(
             LastHeard(audience_label(view, team), view.name(person)[0], last_seen[person])
             for team, people in offline_teams.items()
@@ -196,7 +202,7 @@ class Deliveries:
     async def status_of_record(self, record: str) -> Undelivered | None:
         """Say where a new record is. With no reader connected, the mailbox first gets a moment."""
         read_stages, stamp = (
-            partial(stages_of, ids=[parse_cid(record)]),
+            partial(delivery_stages, ids=[parse_cid(record)]),
             self._store.changes.count(Topic.RECEIPTS),
         )
         if (rows := await self._store.read(read_stages)) and not self._is_online(audience := rows[0][2]):
@@ -206,7 +212,9 @@ class Deliveries:
         for _, kind, audience, stage in rows:
             if self._has_readers(audience):
                 files, comments = int(kind == "file"), int(kind == "comment")
-                return self._describe_tally(Tally(audience, stage, 1 - files - comments, files, comments))
+                return self._describe_tally(
+                    UndeliveredCounts(audience, stage, 1 - files - comments, files, comments)
+                )
         return await self._status_of_private(record)
 
     async def _status_of_private(self, record: str) -> Undelivered | None:
@@ -216,7 +224,7 @@ class Deliveries:
             return None
 
         def work(db: sqlite3.Connection) -> Undelivered | None:
-            stored, removed = get(db, parse_cid(record)), removed_devices(db)
+            stored, removed = get_record(db, parse_cid(record)), removed_devices(db)
             machine_count = sum((me, device) not in removed for device in devices_of(db, me))
             needs_warning = stored and stored.record.audience == "private" and machine_count > 1
             return Undelivered("private", LOCAL, reason=reason) if needs_warning else None
@@ -243,7 +251,11 @@ class Deliveries:
             heads = [parse_cid(head) for head in item.heads or (item.id,)]
             text, files = (
                 min(
-                    (stage for *_, audience, stage in stages_of(db, ids) if self._has_readers(audience)),
+                    (
+                        stage
+                        for *_, audience, stage in delivery_stages(db, ids)
+                        if self._has_readers(audience)
+                    ),
                     default=0,
                 )
                 for ids in (heads, linked_files(db, heads[0]))
@@ -253,7 +265,10 @@ class Deliveries:
                 for time, audience, stage in (comment_stages(db, own_comments) if own_comments else ())
                 if self._has_readers(audience)
             }
-            head, is_posted = get(db, heads[0]) if text or files else None, (text or files) == Stage.MAILBOX
+            head, is_posted = (
+                get_record(db, heads[0]) if text or files else None,
+                (text or files) == DeliveryStage.MAILBOX,
+            )
             reason = (
                 self._mailboxes.explain_obstacle(head.record.audience or "", is_posted=is_posted)
                 if head
@@ -267,13 +282,13 @@ class Deliveries:
         """Tell whether anybody waits. A team of one counts, since its invitations may be out."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
-    def _describe_tally(self, tally: Tally) -> Undelivered:
+    def _describe_tally(self, tally: UndeliveredCounts) -> Undelivered:
         audience, stage, pages, files, comments, deletions, changes = tally
         view, person = self._people.view, only_member(audience)
         label = audience_label(view, audience) if person is None else view.name(person)[0]
         if not recipients(view, audience):
             deletions = changes = 0
-        reason = self._mailboxes.explain_obstacle(audience, is_posted=stage == Stage.MAILBOX)
+        reason = self._mailboxes.explain_obstacle(audience, is_posted=stage == DeliveryStage.MAILBOX)
         if audience == TRUSTED and pages and (stalled := self._stalled_friends()):
             reason = f"{view.listed(stalled)} may have the title, but not the whole text"
         return Undelivered(

@@ -37,13 +37,13 @@ async def caught_up_with_devices(
             }
             while True:
                 # The own state has the keys of private items.
-                await store.changes.until(have_own_state, Topic.SYNC, seconds=seconds)
+                await store.changes.wait_until(have_own_state, Topic.SYNC, seconds=seconds)
                 await sync.on_people_changed()
                 await sync.wait_until_caught_up(seconds, compared=True)
                 if own_devices <= connections.keys() and have_own_state():
                     return
                 # New keys can end a connection, which is then dialled again.
-                if not await store.changes.until(
+                if not await store.changes.wait_until(
                     lambda: own_devices <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
                 ):
                     return

@@ -26,9 +26,9 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.people import devices_of
-from pknd.storage.store.social.recovery import state_is_back
+from pknd.storage.store.social.recovery import mark_state_restored
 
 MAX_STATE_BYTES = 64 * 1024 * 1024
 """Of one batch: the state of a person who knows some 50,000 people."""
@@ -68,7 +68,7 @@ class StateExchange:
     async def run(self) -> None:
         """Sign changes when they happen, so that each has its time, and act on those of other devices."""
         while True:
-            if await self._env.store.read(shares_state):
+            if await self._env.store.read(has_met_other_device):
                 await self._process_changes()
             await self._wakeup.wait()
 
@@ -150,13 +150,13 @@ class StateExchange:
             # Later batches build on this one. The next connection brings all again.
             raise ChannelError(CloseCode.GOING_AWAY, "the own state could not be stored") from error
         own_device.has_sent_state = True
-        self._env.store.changes.tell(Topic.SYNC)
+        self._env.store.changes.notify(Topic.SYNC)
 
     async def _store_batch(self, connection: Connection, records: Sequence[Record]) -> None:
         def work(db: sqlite3.Connection) -> set[str]:
             if not self._is_own_device(db, connection):
                 return set()
-            state_is_back(db, now=self._env.now(), by_words=is_recovering(self._env.home / "keys"))
+            mark_state_restored(db, now=self._env.now(), by_words=is_recovering(self._env.home / "keys"))
             return self._own_state(db).apply_records(records)
 
         async with self._lock:
@@ -190,7 +190,7 @@ class StateExchange:
                 raise
 
     def _own_state(self, db: sqlite3.Connection) -> OwnState:
-        return OwnState(db, self._env, self._config.personal())
+        return OwnState(db, self._env, self._config.personal_settings())
 
     def _is_own_device(self, db: sqlite3.Connection, connection: Connection) -> bool:
         """Tell whether the peer still belongs to the user. It may have joined through a third device."""

@@ -22,9 +22,9 @@ from pknd.network.invitations.admission import Guest, InvitationUnusable, MarkUs
 from pknd.network.invitations.service import InvitationService
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
-from pknd.storage.keys.author_key import author_key
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import current
+from pknd.storage.keys.author_key import load_author_key
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.social.people import device_block, devices_of
 
 DEFAULT_MINUTES = 60
@@ -97,7 +97,7 @@ class DeviceInvitations:
             if record is not None:
                 mark_used(db)
                 outcome = ingest(db, record, now=self._env.now())
-                if outcome.status not in (Status.ADDED, Status.KNOWN):
+                if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
                     raise DomainError(ErrorCode.CONFLICT, f"the new device was refused: {outcome.reason}")
                 name_if_unnamed(db, consent.device, guest.name)
             return self._build_reply(db, consent.device)
@@ -113,7 +113,7 @@ class DeviceInvitations:
         if device not in devices_of(db, me):
             raise InvitationUnusable
         blocks = [device_block(db, device), device_block(db, self._env.keys.device)]
-        if (profile := current(db, me, "profile")) is not None:
+        if (profile := current_record(db, me, "profile")) is not None:
             blocks += [device_block(db, profile.record.by), profile.record.block]
         return write_admission(list(dict.fromkeys(filter(None, blocks))))
 
@@ -126,5 +126,5 @@ class DeviceInvitations:
 
     async def _load_author_key(self, recovery_words: str | None) -> Ed25519Key:
         return await asyncio.to_thread(
-            author_key, self._env.home / "keys", self._env.keys.author, recovery_words
+            load_author_key, self._env.home / "keys", self._env.keys.author, recovery_words
         )

@@ -35,20 +35,20 @@ from pknd.network.peers.service import join_address
 from pknd.network.reach.memory import save_introducer
 from pknd.social.people.devices import host_name
 from pknd.storage.config.file import ConfigFile
-from pknd.storage.config.settings import Listen
+from pknd.storage.config.settings import ListenAddress
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import (
     SEED_BYTES,
     finish_joining,
     is_recovering,
-    joining_seed,
-    keep_joining_seed,
-    known_author,
+    read_author_id,
+    read_joining_seed,
+    save_joining_seed,
 )
-from pknd.storage.store.engine.database import owner_of
+from pknd.storage.store.engine.database import read_database_owner
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.social.peers import add_address, save_book
-from pknd.storage.store.social.recovery import begin_recovery, state_is_back
+from pknd.storage.store.social.peers import add_address, save_address_book
+from pknd.storage.store.social.recovery import begin_recovery, mark_state_restored
 from pknd.storage.store.store import Store
 
 _REFUSAL_MESSAGES = {
@@ -96,7 +96,7 @@ class DeviceJoin:
             DomainError: the home is another person's, or the inviter was not reached or refused.
         """
         home, is_new = self.home, not self.home.database.exists()
-        owner = known_author(home.keys) or (None if is_new else owner_of(home.database) or b"")
+        owner = read_author_id(home.keys) or (None if is_new else read_database_owner(home.database) or b"")
         if owner is not None and not self.invitation.is_by(AuthorId(owner)):
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -104,7 +104,7 @@ class DeviceJoin:
                 "name a new home with --home",
             )
         connection, records = await self._request_admission(
-            joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
+            read_joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
         )
         finish_joining(home.keys, connection.peer.author, records[0].block)
 
@@ -122,7 +122,7 @@ class DeviceJoin:
                 for address in self.invitation.addresses
                 if not connection.is_relayed
             ]
-            save_book(
+            save_address_book(
                 db,
                 dialled_peer.device,
                 {
@@ -135,7 +135,7 @@ class DeviceJoin:
                 begin_recovery(db, self.now)
             else:
                 # The inviter gives the state, and adds it to this home's. One from friends would replace it.
-                state_is_back(db, now=self.now, by_words=is_recovering(home.keys))
+                mark_state_restored(db, now=self.now, by_words=is_recovering(home.keys))
 
         store = Store.open(home.folder, now=lambda: self.now)
         try:
@@ -145,7 +145,7 @@ class DeviceJoin:
 
     async def _request_admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
         network = self._create_guest_network(seed)
-        await network.start(Listen("127.0.0.1", 0), _GuestHandlers())
+        await network.start(ListenAddress("127.0.0.1", 0), _GuestHandlers())
         try:
             connection = await dial_inviter(network, partial(dial_through, network), self.invitation)
             return connection, await self._send_join_request(connection, seed)
@@ -165,12 +165,12 @@ class DeviceJoin:
         consent = Consent.of(connection.peer.author, Ed25519Key.from_seed(seed), self.now)
         proof = proof_of(Kind.DEVICE, self.invitation.secret, connection.peer.transcript)
         # If the answer is lost, the next try is by the same guest and gets it again.
-        keep_joining_seed(self.home.keys, seed)
+        save_joining_seed(self.home.keys, seed)
         reply = await connection.request(
             m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_TIMEOUT_SECONDS
         )
         if isinstance(reply, m.Joined) and reply.state in _REFUSAL_MESSAGES:
-            keep_joining_seed(self.home.keys, None)
+            save_joining_seed(self.home.keys, None)
             raise DomainError(
                 ErrorCode.CONFLICT, _REFUSAL_MESSAGES[reply.state], NextStep(Step.INVITE_DEVICE)
             )

@@ -14,14 +14,14 @@ from pknd.base.errors import DomainError
 from pknd.network.devices.topics import TOPICS, trust_since
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.removed_devices import is_listed, removal_notices, removed_at
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.removed_devices import is_listed_as_valid, removal_notices, removed_at
 from pknd.storage.store.social.own_settings import (
-    HeldSetting,
-    held_settings,
-    keep_setting,
+    StoredSetting,
+    save_setting,
     setting_blocks,
+    stored_settings,
     undo_void_settings,
 )
 from pknd.storage.store.social.people import devices_of, opinions
@@ -53,11 +53,11 @@ class OwnState:
             return set()
         name_if_unnamed(db, keys.device)
         topics = self._replace_void_settings()
-        settings = held_settings(db)
+        settings = stored_settings(db)
         # A release that did not know feeds has kept them without following them.
         feeds = (stored for stored in settings.values() if stored.setting.topic == "feed")
         if unfollowed_feeds := [
-            stored.setting for stored in feeds if stored.seen == UNSET != stored.setting.value
+            stored.setting for stored in feeds if stored.last_local_value == UNSET != stored.setting.value
         ]:
             self._write_settings(unfollowed_feeds)
         values = self._read_values()
@@ -65,10 +65,10 @@ class OwnState:
         unset_values = {key: UNSET for key, stored in settings.items() if _can_unset(stored.setting)}
         for key, value in (unset_values | values).items():
             previous = settings.get(key)
-            if value == (UNSET if previous is None else previous.seen):
+            if value == (UNSET if previous is None else previous.last_local_value):
                 continue
             if previous is not None and value == previous.setting.value:
-                keep_setting(db, previous._replace(seen=value))
+                save_setting(db, previous._replace(last_local_value=value))
                 continue
             time = trust_since(value) if key.startswith(f"{TRUST}/") else now
             topics |= self._sign_setting(
@@ -80,7 +80,7 @@ class OwnState:
         """Take the verified records of another device, and return the topics that have changed."""
         db, topics = self.db, set()
         for record in sorted(records, key=lambda record: record.kind != "device"):
-            if record.is_standing and ingest(db, record, now=self.env.now()).status is Status.ADDED:
+            if record.is_standing and ingest(db, record, now=self.env.now()).status is IngestStatus.ADDED:
                 topics.add(record.kind)
         topics |= self.sign_changes()
         new_settings = self._find_newer_settings(records)
@@ -90,7 +90,7 @@ class OwnState:
             # A name that had to change because it was taken here counts as a change, and goes back.
             is_exact = _can_unset(setting) and setting.key in written_keys
             seen = setting.value if is_exact else values.get(setting.key, UNSET)
-            keep_setting(db, HeldSetting(setting, seen, self.env.now()))
+            save_setting(db, StoredSetting(setting, seen, self.env.now()))
         return topics | {setting.topic for setting in new_settings}
 
     def blocks(self) -> list[bytes]:
@@ -110,7 +110,7 @@ class OwnState:
 
     def config_changes(self) -> dict[str, str | None]:
         """Find the settings that have another value elsewhere; None is the default."""
-        local_settings = held_settings(self.db)
+        local_settings = stored_settings(self.db)
         values = {
             name: stored.setting.value
             for name in self.config
@@ -130,9 +130,9 @@ class OwnState:
         except ValueError as error:
             log.event("devices.not_shared", LogLevel.WARNING, key=key, error=str(error))
             return set()
-        keep_setting(self.db, HeldSetting(setting, seen, None))
+        save_setting(self.db, StoredSetting(setting, seen, None))
         if value == UNSET:
-            erasure_needed(self.db)
+            schedule_erasure(self.db)
         return {setting.topic}
 
     def _replace_void_settings(self) -> set[str]:
@@ -158,11 +158,11 @@ class OwnState:
 
     def _find_newer_settings(self, records: Iterable[Record]) -> list[OwnSetting]:
         me = self.env.keys.author
-        latest = {key: stored.setting for key, stored in held_settings(self.db).items()}
+        latest = {key: stored.setting for key, stored in stored_settings(self.db).items()}
         newer, devices = {}, devices_of(self.db, me)
         for record in records:
             setting = own_setting(record, me)
-            is_valid = record.by in devices or is_listed(self.db, record)
+            is_valid = record.by in devices or is_listed_as_valid(self.db, record)
             if setting is not None and is_valid and setting.follows(latest.get(setting.key)):
                 newer[setting.key] = latest[setting.key] = setting
         return list(newer.values())

@@ -22,22 +22,34 @@ from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import is_device_name
 from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
-from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
+from pknd.storage.store.news.watched import (
+    decode_watch,
+    encode_watch,
+    put_watched,
+    remove_watched,
+    watched_rows,
+)
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, LEADS_BY_DEFAULT, SKIPPED, TEAM_OF_TWO
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle
-from pknd.storage.store.social.device_names import device_names, name_device
+from pknd.storage.store.settings import (
+    CIRCLE_CHOICE,
+    LEADS_BY_DEFAULT,
+    SENDS_QUERIES_TO_TEAM,
+    SKIPPED_QUESTION,
+    TEAM_OF_TWO,
+)
+from pknd.storage.store.social.circles import circle_choices, set_circle_choice
+from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
-from pknd.storage.store.social.other_devices import take_epoch, take_opinion
+from pknd.storage.store.social.other_devices import adopt_epoch, adopt_opinion
 from pknd.storage.store.social.peers import add_address, peers
-from pknd.storage.store.social.people import choose_petname, chosen_petnames, holder_of_petname, opinions
-from pknd.storage.store.social.teams import choose_root, chosen_roots
+from pknd.storage.store.social.people import chosen_petnames, holder_of_petname, mark_petname_chosen, opinions
+from pknd.storage.store.social.teams import choose_log_root, chosen_log_roots
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
     digest_of,
-    feed_at,
-    feed_numbered,
+    feed_by_number,
+    feed_by_url,
     put_feed,
     remove_feed,
 )
@@ -91,7 +103,7 @@ def trust_since(value: bytes) -> int:
 def _write_trust(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     raw_trust = _decode_fields(value).text("trust", _MAX_TEXT_BYTES)
     trust = raw_trust if raw_trust in (TRUSTED, BLOCKED) else NEITHER
-    take_opinion(db, keys.author, AuthorId(_parse_key(name)), trust, trust_since(value))
+    adopt_opinion(db, keys.author, AuthorId(_parse_key(name)), trust, trust_since(value))
 
 
 def _read_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -117,7 +129,7 @@ def _read_chosen_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes
 
 
 def _write_chosen_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    choose_petname(db, AuthorId(_parse_key(name)), value.decode())
+    mark_petname_chosen(db, AuthorId(_parse_key(name)), value.decode())
 
 
 def _read_epochs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -141,23 +153,23 @@ def _write_epoch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         fields.text("circle", _MAX_TEXT_BYTES),
         fields.integer("made", 0, _MAX_TIME_MS),
     )
-    take_epoch(db, AuthorId(fields.bytes("owner", KEY_BYTES)), epoch)
+    adopt_epoch(db, AuthorId(fields.bytes("owner", KEY_BYTES)), epoch)
 
 
 def _read_circle_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {circle: b"in" if is_in else b"out" for circle, is_in in choices_of_circles(db).items()}
+    return {circle: b"in" if is_in else b"out" for circle, is_in in circle_choices(db).items()}
 
 
 def _write_circle_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    choose_circle(db, name, is_in=value == b"in")
+    set_circle_choice(db, name, is_in=value == b"in")
 
 
 def _read_team_search_flags(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {team: b"on" if is_on else b"off" for team, is_on in ASKS_TEAM.members(db).items()}
+    return {team: b"on" if is_on else b"off" for team, is_on in SENDS_QUERIES_TO_TEAM.members(db).items()}
 
 
 def _write_team_search_flag(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    ASKS_TEAM.of(name).put(db, value == b"on")
+    SENDS_QUERIES_TO_TEAM.of(name).put(db, value == b"on")
 
 
 def _read_teams_of_two(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -169,11 +181,11 @@ def _write_team_of_two(db: sqlite3.Connection, keys: Keys, name: str, value: byt
 
 
 def _read_skipped(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return dict.fromkeys(SKIPPED.members(db), b"1")
+    return dict.fromkeys(SKIPPED_QUESTION.members(db), b"1")
 
 
 def _write_skipped(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    setting = SKIPPED.of(bytes.fromhex(name))
+    setting = SKIPPED_QUESTION.of(bytes.fromhex(name))
     if value == UNSET:
         setting.remove(db)
     else:
@@ -191,11 +203,11 @@ def _write_leads_default(db: sqlite3.Connection, keys: Keys, name: str, value: b
 
 
 def _read_chosen_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return chosen_roots(db)
+    return chosen_log_roots(db)
 
 
 def _write_chosen_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    choose_root(db, name, value)
+    choose_log_root(db, name, value)
 
 
 def _read_forgotten_changes(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -213,7 +225,7 @@ def _read_device_names(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 def _write_device_name(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     if not is_device_name(value.decode()):
         raise ValueError("not the name of a device")
-    name_device(db, DeviceId(_parse_key(name)), value.decode())
+    set_device_name(db, DeviceId(_parse_key(name)), value.decode())
 
 
 def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -313,15 +325,15 @@ def _save_with_unique_name(db: sqlite3.Connection, watch: SavedWatch) -> None:
 
 
 def _read_watched_targets(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {row.target.key: packed(replace(row, is_local=False)) for row in watched_rows(db)}
+    return {row.target.key: encode_watch(replace(row, is_local=False)) for row in watched_rows(db)}
 
 
 def _write_watched_target(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     if value == UNSET:
         remove_watched(db, name)
         return
-    row = replace(unpacked(value), is_local=False)
-    if row.target.key != name or packed(row) != value:
+    row = replace(decode_watch(value), is_local=False)
+    if row.target.key != name or encode_watch(row) != value:
         raise ValueError("a watch with unknown fields")
     put_watched(db, row)
 
@@ -344,7 +356,9 @@ def _read_feeds(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     rows = db.execute("SELECT number, first_url FROM feed").fetchall()
-    existing = next((feed_numbered(db, number) for number, url in rows if digest_of(url).hex() == name), None)
+    existing = next(
+        (feed_by_number(db, number) for number, url in rows if digest_of(url).hex() == name), None
+    )
     if value == UNSET:
         if existing is not None:
             remove_feed(db, existing.number)
@@ -358,7 +372,10 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
     if digest_of(first_url).hex() != name:
         raise ValueError("a feed under another name")
     web_address(url)
-    existing, tags = existing or feed_at(db, url), checked_list(fields.take("tags"), "tags", 0, len(value))
+    existing, tags = (
+        existing or feed_by_url(db, url),
+        checked_list(fields.take("tags"), "tags", 0, len(value)),
+    )
     feed = replace(
         existing or StoredFeed(0, url, due=added + _FIRST_FEED_CHECK_MS),
         first_url=min(first_url, existing.first_url) if existing else first_url,

@@ -82,7 +82,7 @@ class JoinService:
             waiting = [
                 invitation.text
                 for invitation in saved_invitations(db, own=False)
-                if invitation.joined is None
+                if invitation.joined_at is None
             ]
             if text not in waiting and len(waiting) >= MAX_PENDING_JOINS:
                 raise DomainError(
@@ -102,7 +102,7 @@ class JoinService:
                 await attempt.try_finished.wait()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(BUSY_INVITER_WAIT_SECONDS):
-                is_asking = attempt.is_trying and attempt.saved.proved
+                is_asking = attempt.is_trying and attempt.saved.is_secret_sent
                 is_crowded = is_asking or _has_problem(attempt, NoticeCode.CROWDED)
                 while is_crowded and not attempt.is_over:
                     attempt.try_finished.clear()
@@ -146,7 +146,7 @@ class JoinService:
         """List the invitations that are still tried, and those that ended in vain."""
         saved = await self._env.store.read(lambda db: saved_invitations(db, own=False))
         attempts = self._joiner.attempts
-        waiting = [invitation for invitation in saved if invitation.joined is None]
+        waiting = [invitation for invitation in saved if invitation.joined_at is None]
         return shapes.Joins(
             tuple(
                 [
@@ -163,7 +163,7 @@ class JoinService:
             DomainError: there is none of this number.
         """
         saved = await self._env.store.read(lambda db: find_invitation(db, number))
-        if saved is None or saved.own or saved.joined is not None:
+        if saved is None or saved.own or saved.joined_at is not None:
             raise DomainError(
                 ErrorCode.NO_SUCH_INVITATION,
                 f"no invitation {number} is waiting",
@@ -228,7 +228,7 @@ class JoinService:
 
     async def _describe_join(self, saved: SavedInvitation, attempt: JoinAttempt | None) -> shapes.Joining:
         content, inviter = saved.content, None if attempt is None else attempt.inviter
-        ended = saved.ended if attempt is None else attempt.end_reason
+        ended = saved.end_reason if attempt is None else attempt.end_reason
         state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
         view = self._people.view
         circle = None if attempt is None else view.circles.get(attempt.circle or "")
@@ -237,7 +237,7 @@ class JoinService:
             number=saved.number,
             kind=content.kind.name.lower(),
             state=state if inviter is None else shapes.JoinState.JOINED,
-            since=saved.made,
+            since=saved.created_at,
             expires=content.expires,
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
             problems=() if attempt is None else attempt.problems,

@@ -22,7 +22,7 @@ from pknd.network.invitations.circles import CircleAdmission, find_proved_circle
 from pknd.network.invitations.leaving import answer_member
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
+from pknd.storage.store.social.invitations import SavedInvitation, mark_joined, saved_invitations
 
 MarkUsed = Callable[[sqlite3.Connection], None]
 """Marks the invitation as used. It belongs into the transaction that admits the guest."""
@@ -104,7 +104,7 @@ class InvitationHost:
         if saved is None or state is not m.JoinState.ADMITTED:
             log.event("invitation.refused", reason=state.name.lower(), device=peer.device.hex()[:16])
             return m.Joined(state)
-        if self._env.store.pause.holds(f"invitation {saved.number}"):
+        if self._env.store.pause.is_blocked(f"invitation {saved.number}"):
             # It may have been used or removed since.
             log.event("invitation.paused", number=saved.number)
             return m.Joined(m.JoinState.NOT_NOW)
@@ -124,7 +124,7 @@ class InvitationHost:
         now = self._env.now()
 
         def mark_used(db: sqlite3.Connection) -> None:
-            if not note_joined(db, number, guest.peer.author, guest.name, now):
+            if not mark_joined(db, number, guest.peer.author, guest.name, now):
                 raise InvitationUnusable
 
         return mark_used

@@ -38,17 +38,17 @@ from pknd.social.circles.team_membership import invitation_act
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.settings import ACCEPTED_OFFER
-from pknd.storage.store.social.circle_members import noted_circles
+from pknd.storage.store.social.circle_members import recorded_circles
 from pknd.storage.store.social.circles import opt_into_circle
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
-    note_circle,
-    note_ended,
-    note_joined,
+    mark_invitation_ended,
+    mark_joined,
     saved_invitations,
+    set_invitation_circle,
 )
 from pknd.storage.store.social.peers import peers
 from pknd.storage.store.social.teams import (
@@ -132,7 +132,7 @@ def find_proved_circle(
     ]
     circles = own_circles or [team.id for team in teams(db).values() if request.proof in team.links]
     # A stranger's circle may repeat the public key.
-    circles.sort(key=lambda circle: not noted_circles(db, me).get(circle))
+    circles.sort(key=lambda circle: not recorded_circles(db, me).get(circle))
     return circles[0] if circles and proves_link(request.proof, transcript, request.data) else None
 
 
@@ -164,14 +164,14 @@ def read_referred_admins(invitation: Invitation, host: Connection, reply: m.Join
 
 def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
     """Tell whether the user is a former member of the circle of a link."""
-    former_circles = (circle for circle, is_in in noted_circles(db, me).items() if not is_in)
+    former_circles = (circle for circle, is_in in recorded_circles(db, me).items() if not is_in)
     return any(pin_of(link.secret, circle) == link.pin for circle in former_circles)
 
 
 def is_introduction_link(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
     """Tell whether a link stands in an introduction that a friend has passed on to the user."""
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
-    copies = (decoded(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
+    copies = (decode_stored(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
     return any(_offered_pin(db, env, copy) == link.pin for copy in copies)
 
 
@@ -179,11 +179,11 @@ def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> byte
     """Read the pin of the link that a passed-on comment offers, if it offers one."""
     if not (isinstance(comment := copy.body, Comment) and comment.introduces and comment.encloses):
         return None
-    note = get(db, comment.encloses)
+    note = get_record(db, comment.encloses)
     if note is None or not is_enclosure(note.record) or note.record.author != copy.author:
         return None
     try:
-        return read_invitation(read_text(db, env.store.files, note, most=MAX_READ) or "").pin
+        return read_invitation(read_text(db, env.store.files, note, max_bytes=MAX_READ) or "").pin
     except BadInvitation:
         return None
 
@@ -244,14 +244,14 @@ async def join_if_listed(
             return None
         if len(circle.people) > 2 and ACCEPTED_OFFER.of(saved.content.pin).exists(db):
             # A guest learns the members only once admitted, so all that is left is to leave.
-            if not noted_circles(db, me).get(audience):
+            if not recorded_circles(db, me).get(audience):
                 membership(circle).note_leaving(db, me)
-            note_ended(db, saved.number, NO_TEAM_OF_TWO)
+            mark_invitation_ended(db, saved.number, NO_TEAM_OF_TWO)
             return NoTeamOfTwo()
         admin = host or min(circle.added_by(me))
         opt_into_circle(db, audience)
-        note_circle(db, saved.number, audience)
-        note_joined(db, saved.number, admin, "", env.now())
+        set_invitation_circle(db, saved.number, audience)
+        mark_joined(db, saved.number, admin, "", env.now())
         return admin
 
     if admin := await env.store.write(join):

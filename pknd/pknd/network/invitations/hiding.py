@@ -54,7 +54,7 @@ class HiddenModeGate:
             return True
         own_invitations = await self.env.store.read(lambda db: saved_invitations(db, own=True))
         expiry_times += (
-            saved.content.expires if saved.joined is None else saved.joined + _REPEAT_WINDOW_MS
+            saved.content.expires if saved.joined_at is None else saved.joined_at + _REPEAT_WINDOW_MS
             for saved in own_invitations
         )
         return self.env.now() < max(expiry_times, default=0)

@@ -60,9 +60,9 @@ from pknd.social.trust.audiences import full_circle_name
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
-    note_ended,
-    note_joined,
-    note_proved,
+    mark_invitation_ended,
+    mark_joined,
+    mark_secret_sent,
     remove_invitation,
     saved_invitations,
 )
@@ -270,7 +270,7 @@ class Joiner:
     async def run(self) -> None:
         """Try what is due, also what an earlier run left, as long as the daemon runs."""
         for saved in await self._env.store.read(lambda db: saved_invitations(db, own=False)):
-            if saved.joined is None and saved.ended is None and saved.number not in self.attempts:
+            if saved.joined_at is None and saved.end_reason is None and saved.number not in self.attempts:
                 self.start_attempt(saved)
         async with asyncio.TaskGroup() as tasks:
             while True:
@@ -310,7 +310,7 @@ class Joiner:
 
     async def _try_to_join(self, attempt: JoinAttempt) -> None:
         saved, content, now = attempt.saved, attempt.content, self._env.now()
-        if now > content.expires + (REMEMBERED_MS if saved.proved else CLOCK_TOLERANCE_MS):
+        if now > content.expires + (REMEMBERED_MS if saved.is_secret_sent else CLOCK_TOLERANCE_MS):
             await self._end_attempt(attempt, EXPIRED_MESSAGE)
             return
         try:
@@ -331,7 +331,7 @@ class Joiner:
         inviter = connection.peer.author
 
         def record_join(db: sqlite3.Connection) -> None:
-            note_joined(db, saved.number, inviter, reply.name, now)
+            mark_joined(db, saved.number, inviter, reply.name, now)
 
         admitting_inviter = Inviter(connection.peer, reply.name, saved.petname, reply.data)
         await self._acceptances[content.kind].accept(admitting_inviter, record_join)
@@ -422,8 +422,8 @@ class Joiner:
             proof = proof_of(content.kind, content.secret, connection.peer.transcript)
             data = await self._acceptances[content.kind].request_data(connection.peer)
         # From now on the inviter may have admitted us, even if no answer comes.
-        await self._env.store.write(lambda db: note_proved(db, number))
-        attempt.saved = replace(attempt.saved, proved=True)
+        await self._env.store.write(lambda db: mark_secret_sent(db, number))
+        attempt.saved = replace(attempt.saved, is_secret_sent=True)
         request = m.Join(proof, view.names.get(view.me, ""), data)
         try:
             reply = await connection.request(request, timeout_s=ANSWER_TIMEOUT_SECONDS)
@@ -461,6 +461,6 @@ class Joiner:
         )
 
     async def _end_attempt(self, attempt: JoinAttempt, reason: str) -> None:
-        await self._env.store.write(lambda db: note_ended(db, attempt.saved.number, reason))
+        await self._env.store.write(lambda db: mark_invitation_ended(db, attempt.saved.number, reason))
         attempt.problems, attempt.end_reason = (), reason
         log.event("invitation.ended", number=attempt.saved.number, reason=reason)

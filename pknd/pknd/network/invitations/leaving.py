@@ -20,7 +20,7 @@ from pknd.social.circles.seats import let_leave
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.social.circles import choices_of_circles
+from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.teams import (
     known_circles,
@@ -39,7 +39,7 @@ async def answer_member(
     circle = view.circles.get(request.circle)
     if circle is None or view.me not in circle.admins or person not in circle.people | circle.former:
         return m.Joined(m.JoinState.UNKNOWN)
-    if env.store.pause.is_on:
+    if env.store.pause.is_active:
         return m.Joined(m.JoinState.NOT_NOW)
     if request.back:
         if person in circle.people:
@@ -100,12 +100,14 @@ class MembershipRequests:
         ]
 
     def _circles_to_leave(self, db: sqlite3.Connection) -> list[AnyCircle]:
-        choices, me = choices_of_circles(db), self._env.keys.author
+        choices, me = circle_choices(db), self._env.keys.author
         if not choices:
             return []
         # A leaver who uses an invitation is on the roster a moment before their choice changes.
         invitations = [
-            saved.content for saved in saved_invitations(db, own=False) if not (saved.joined or saved.ended)
+            saved.content
+            for saved in saved_invitations(db, own=False)
+            if not (saved.joined_at or saved.end_reason)
         ]
         return [
             circle

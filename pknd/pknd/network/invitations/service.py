@@ -43,10 +43,10 @@ from pknd.storage.store.social.invitations import (
     SavedInvitation,
     find_invitation,
     forget_old_invitations,
-    note_circle,
     remove_invitation,
     save_invitation,
     saved_invitations,
+    set_invitation_circle,
 )
 
 DEFAULT_MINUTES = 7 * 24 * 60
@@ -178,7 +178,7 @@ class InvitationService:
                     records.extend(add_reader_link(db, self._env, members, saved))
                 basis = None if reader else members.add_invitation(db, self._env, saved)
                 saved = replace(saved, circle=circle, basis=basis)
-                note_circle(db, saved.number, circle, saved.basis)
+                set_invitation_circle(db, saved.number, circle, saved.basis)
             return saved
 
         invitation = await self._commit_change(work)
@@ -244,7 +244,7 @@ class InvitationService:
             number=saved.number,
             invitation=saved.text,
             kind=content.kind.name.lower(),
-            made=saved.made,
+            made=saved.created_at,
             expires=content.expires,
             state=state,
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
@@ -252,7 +252,7 @@ class InvitationService:
             petname=saved.petname if guest is None else self._people.view.petname(guest),
             person=None if guest is None or content.kind is Kind.DEVICE else did_key(guest),
             name=saved.name,
-            used=saved.joined,
+            used=saved.joined_at,
             introducers=tuple(join_address(address.host, address.port) for address in content.introducers),
             open_port=self._port_mapper.notice if state is shapes.InvitationState.OPEN else None,
             circle=saved.circle and audience_label(self._people.view, saved.circle),

@@ -48,9 +48,9 @@ from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus, read_status, save_status
 from pknd.social.circles.confirmations import pending_removals
 from pknd.social.circles.work_report import unread_work
-from pknd.storage.keys.logins import Login, keep_login, read_login
+from pknd.storage.keys.logins import Login, read_login, save_login
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.deliveries import note_posted, undelivered_ids
+from pknd.storage.store.records.deliveries import mark_in_mailbox, undelivered_ids
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.settings import UNREAD_WORK
 from pknd.storage.store.social.mailboxes import SavedMailbox, save_mailbox
@@ -202,7 +202,7 @@ class Mailbox:
     async def replace_login(self, login: Login) -> None:
         """Go on with a password that the server has just taken for another place."""
         async with self._lock:
-            await asyncio.to_thread(keep_login, self._deps.keys_folder, self.saved.address, login)
+            await asyncio.to_thread(save_login, self._deps.keys_folder, self.saved.address, login)
             if self._place:
                 await self._place.close()
             self.login, self._place, self._storage_and_rounds = login, None, None
@@ -282,7 +282,7 @@ class Mailbox:
         """Take back the marks "put into the mailbox"."""
         for circle in [team.id for team in self.teams]:
             if undelivered := await self._env.store.read(partial(undelivered_ids, circle=circle)):
-                await self._env.store.write(partial(note_posted, sealed=undelivered, is_posted=False))
+                await self._env.store.write(partial(mark_in_mailbox, sealed_ids=undelivered, is_posted=False))
 
     async def fetch_payload(self, stored: StoredRecord) -> bool:
         """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""

@@ -12,7 +12,7 @@ import cbor2
 from pkn_protocol.mailbox.bodies import read_message, write_message
 from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus, PackContents
 from pkn_protocol.mailbox.files import Cover, FileKind, LockMarks
-from pknd.storage.store.social.mailboxes import saved_entries
+from pknd.storage.store.social.mailboxes import saved_file_entries
 
 _PLAIN_FIELDS = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
 
@@ -42,7 +42,7 @@ def encode_entry(entry: CatalogueEntry) -> bytes:
 
 def read_entries(db: sqlite3.Connection, mailbox: int) -> Iterable[CatalogueEntry]:
     entries = []
-    for name, data in saved_entries(db, mailbox):
+    for name, data in saved_file_entries(db, mailbox):
         # The file of a damaged entry is fetched again.
         with suppress(ValueError, TypeError, cbor2.CBORError):
             entries.append(_decode_entry(name, data))

@@ -19,15 +19,15 @@ from pknd.social.circles.confirmations import note_confirmed, pending_removals
 from pknd.social.circles.team_pulls import is_informed
 from pknd.social.circles.team_upkeep import compared_at, note_compared
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.deliveries import note_delivered, note_posted, undelivered_ids
-from pknd.storage.store.social.disputes import note_refuser, refusers
-from pknd.storage.store.social.peers import heard
+from pknd.storage.store.records.deliveries import mark_in_mailbox, record_mailbox_receipts, undelivered_ids
+from pknd.storage.store.social.disputes import people_refusing_changes, set_refusing
+from pknd.storage.store.social.peers import record_sign_of_life
 
 
 def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: MailboxSnapshot) -> None:
     team, files, versions = shelf.local_state.team, other_members_files(shelf), agents_by_device(shelf)
     for (author, device), time in last_heard_times(files).items():
-        heard(db, device, author, time, versions.get(device))
+        record_sign_of_life(db, device, author, time, versions.get(device))
     for (author, _), time in log_comparison_times(shelf).items():
         # A comparison that lies ahead was noted by a wrong clock.
         if not time <= compared_at(db, team.id) <= env.now() and is_informed(db, env, team, author):
@@ -35,10 +35,10 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Mail
     if pending := pending_removals(db, shelf.local_state.me, team):
         known_changes = team.log.between((), {head for file in files for head in file.cover.heads})
         note_confirmed(db, pending.keys() & {change.id for change in known_changes})
-    known_refusers = refusers(db, team.id)
+    known_refusers = people_refusing_changes(db, team.id)
     for person, refuses in refusing_members(shelf).items():
         if refuses != (person in known_refusers):
-            note_refuser(db, team.id, person, refuses=refuses)
+            set_refusing(db, team.id, person, refuses=refuses)
 
 
 async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_confirmed: bool) -> None:
@@ -49,8 +49,8 @@ async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_conf
         posted = set()
 
     def work(db: sqlite3.Connection) -> None:
-        note_posted(db, undelivered & posted)
-        note_posted(db, undelivered - posted, is_posted=False)
-        note_delivered(db, undelivered & delivered)
+        mark_in_mailbox(db, undelivered & posted)
+        mark_in_mailbox(db, undelivered - posted, is_posted=False)
+        record_mailbox_receipts(db, undelivered & delivered)
 
     await env.store.write(work)

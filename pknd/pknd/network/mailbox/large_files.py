@@ -22,12 +22,12 @@ from pknd.network.mailbox.storage import MailboxStorage
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import StoredRecord, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 
 
 def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
     row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
-    return get_row(db, row[0]) if row else None
+    return get_by_rowid(db, row[0]) if row else None
 
 
 async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSnapshot, sealed: Cid) -> bool:

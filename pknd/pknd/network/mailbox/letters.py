@@ -32,8 +32,8 @@ from pknd.network.mailbox.local_state import carried_teams, read_membership
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.social.circles.team_pulls import Pulled, take_pulled
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.social.teams import device_blocks, known_circle, secret_of, team_from, team_of
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.social.teams import device_blocks, known_circle, secret_of, team_from_root, team_of
 
 
 @dataclass(eq=False)
@@ -161,7 +161,9 @@ class LetterReader:
 
         def stored_log() -> ChangeLog:
             return (
-                stored_team.log if (stored_team := team_from(db, circle, root)) else ChangeLog(circle, root)
+                stored_team.log
+                if (stored_team := team_from_root(db, circle, root))
+                else ChangeLog(circle, root)
             )
 
         changes = (change for opened in letters for change in opened.changes)
@@ -211,7 +213,7 @@ def _compose_letter(
     db: sqlite3.Connection, team: Team, plan: LetterPlan
 ) -> tuple[Letter, dict[bytes, dict[Cid, bytes]]]:
     changes = team.log.between((), plan.cover.heads)
-    records = [stored.record.block for cid in plan.records if (stored := get(db, cid))]
+    records = [stored.record.block for cid in plan.records if (stored := get_record(db, cid))]
     secrets = {tag: secret_of(db, team, tag) for tag in team.epochs}
     keys = {
         recipient: {team.epochs[tag]: secrets[tag] for tag in tags} for recipient, tags in plan.keys.items()

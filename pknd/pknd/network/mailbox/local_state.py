@@ -18,12 +18,12 @@ from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_in
-from pknd.storage.store.records.lookup import current, decoded
+from pknd.storage.store.records.lookup import current_record, decode_stored
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.social.circles import choices_of_circles, epoch_of
-from pknd.storage.store.social.disputes import refusals
+from pknd.storage.store.social.circles import circle_choices, epoch_of
+from pknd.storage.store.social.disputes import removal_refusals
 from pknd.storage.store.social.people import devices_of
-from pknd.storage.store.social.teams import arrivals_of, team_of
+from pknd.storage.store.social.teams import change_arrival_times, team_of
 
 _MAX_RECORDS_PER_KIND = 64
 """Of one person and kind in a letter. One member must not be able to make all letters too large."""
@@ -64,20 +64,20 @@ def read_local_state(
     """`unreadable` are the records whose payload the store has claimed in vain."""
     local_state = read_membership(db, deps, cached_team)
     team, everybody = local_state.team, sorted(local_state.team.people | local_state.team.former)
-    has_left = choices_of_circles(db).get(team.id) is False
+    has_left = circle_choices(db).get(team.id) is False
     return replace(
         local_state,
         stored_records=dict(_read_stored_records(db, local_state, unreadable)),
         devices={person: devices_of(db, person) for person in everybody},
-        change_arrivals=arrivals_of(db, team.id),
+        change_arrivals=change_arrival_times(db, team.id),
         letter_records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
         refused_removers=tuple(
             refusal.remover
-            for refusal in refusals(db)
+            for refusal in removal_refusals(db)
             if refusal.circle == team.id and refusal.people & team.people
         ),
         is_leaving=has_left and TeamMembership(team).is_leaving_due(db, local_state.me),
-        is_paused=deps.env.store.pause.is_on,
+        is_paused=deps.env.store.pause.is_active,
         without_keys={person for person in team.people if not deps.people.may_get_key(team.id, person)},
     )
 
@@ -113,7 +113,7 @@ def _read_stored_records(
         )
         for cid, length, is_own, size, complete, large_item_block in rows:
             has_payload = None if size is None else bool(complete) and cid not in unreadable
-            if large_item_block and (payload := payload_of(decoded(large_item_block))):
+            if large_item_block and (payload := payload_of(decode_stored(large_item_block))):
                 yield (
                     cid,
                     LocalRecord(tag, length, is_own, has_payload, part_names(local_state.team.id, payload)),
@@ -130,5 +130,5 @@ def _identity_record_ids(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:
     ):
         query = f"SELECT id FROM {source} WHERE said.author = ? ORDER BY record.time DESC, id LIMIT ?"  # noqa: S608
         record_ids += [cid for (cid,) in db.execute(query, (person, _MAX_RECORDS_PER_KIND))]
-    profile = current(db, person, "profile")
+    profile = current_record(db, person, "profile")
     return [*record_ids, profile.record.id] if profile else record_ids

@@ -34,10 +34,10 @@ from pknd.social.circles.returns import needs_admin
 from pknd.social.circles.seats import admit_guest, let_leave
 from pknd.social.circles.team_membership import Decision
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle
-from pknd.storage.store.social.invitations import note_proved, saved_invitations
+from pknd.storage.store.social.circles import circle_choices, set_circle_choice
+from pknd.storage.store.social.invitations import mark_secret_sent, saved_invitations
 from pknd.storage.store.social.mailboxes import SavedMailbox
-from pknd.storage.store.social.teams import team_from, team_of
+from pknd.storage.store.social.teams import team_from_root, team_of
 
 
 def find_team(
@@ -76,17 +76,17 @@ async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, c
     ]
 
     def work(db: sqlite3.Connection) -> None:
-        if circle in choices_of_circles(db):
+        if circle in circle_choices(db):
             return
         team = team_of(db, circle)
         for cover in sorted(own_covers, key=lambda cover: -cover.time):
             if team and cover.secret in team.log:
                 break
-            if team_from(db, circle, cover.secret):
+            if team_from_root(db, circle, cover.secret):
                 follow(db, circle, cover.secret)
                 return
         if team and me in team.people:
-            choose_circle(db, circle, is_in=True)
+            set_circle_choice(db, circle, is_in=True)
 
     await deps.env.store.write(work)
     await deps.people.circles_changed(())
@@ -97,7 +97,7 @@ async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mail
     env, view = deps.env, deps.people.view
     invitations = await env.store.read(partial(saved_invitations, own=False))
     saved = next((invitation for invitation in invitations if invitation.text == mailbox.invitation), None)
-    if saved is None or saved.joined or saved.ended:
+    if saved is None or saved.joined_at or saved.end_reason:
         return False
     if mailbox.circle and await deps.joiner.join_via_mailbox(saved, mailbox.circle):
         return False
@@ -114,8 +114,8 @@ async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mail
             await deps.joiner.on_knock_refused(saved, message.state)
             await storage.delete(knocks)
             return False
-    if not knocks and not env.store.pause.holds(f"invitation {saved.number}"):
-        await env.store.write(lambda db: note_proved(db, saved.number))
+    if not knocks and not env.store.pause.is_blocked(f"invitation {saved.number}"):
+        await env.store.write(lambda db: mark_secret_sent(db, saved.number))
         name, record = view.names.get(view.me, ""), storage.signer.device_record
         cover = Cover(key, view.me, env.keys.device, env.now())
         await storage.post_message(

@@ -31,9 +31,9 @@ from pknd.network.mailbox.storage import MailboxStorage
 from pknd.storage.store.contents.blocks import get_block, put_payloads
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.ingest import scope_of
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.refusals import retracted
-from pknd.storage.store.rows import parts, select_found
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.refusals import refusal_if_retracted
+from pknd.storage.store.rows import select_from_values, slice_into_batches
 from pknd.storage.store.social.teams import team_of
 
 _MAX_CONCURRENT_READS = 4
@@ -90,7 +90,7 @@ class Packs:
             [entry for entry in entries if (entry.size > FULL_PACK_BYTES // 2) is is_large]
             for is_large in (False, True)
         )
-        for batch in (*parts(small, _MAX_CONCURRENT_READS), *parts(large, 1)):
+        for batch in (*slice_into_batches(small, _MAX_CONCURRENT_READS), *slice_into_batches(large, 1)):
             for result in await asyncio.gather(*map(self._read_pack, batch), return_exceptions=True):
                 if result is not None:
                     raise result
@@ -221,7 +221,7 @@ class Packs:
     def _load_records(
         self, db: sqlite3.Connection, ids: Sequence[Cid], with_payload: Collection[Cid], unreadable: set[Cid]
     ) -> dict[Cid, tuple[bytes, bytes]]:
-        rows = select_found(
+        rows = select_from_values(
             db,
             "SELECT id, block, iif(complete AND size <= ?, cid, NULL)"
             " FROM found CROSS JOIN record ON id = column1"
@@ -250,7 +250,7 @@ def _build_contents(
 
 
 def _missing_payloads(db: sqlite3.Connection, pack: _OpenedPack) -> list[tuple[Cid, AuthorId, bytes]]:
-    rows = select_found(
+    rows = select_from_values(
         db,
         "SELECT sealed.id, record.id, record.author, cid, size FROM found CROSS JOIN record AS sealed"
         " ON sealed.id = column1 CROSS JOIN payload ON payload.record = sealed.inner"
@@ -269,7 +269,7 @@ def _classify_records(
     db: sqlite3.Connection, pack: _OpenedPack
 ) -> tuple[dict[Cid, tuple[bytes, bytes]], set[Cid], list[tuple[Record, Record]]]:
     """Return the records to keep, those whose record or payload is not held, and the absent ones opened."""
-    rows = select_found(
+    rows = select_from_values(
         db,
         "SELECT id, cid, complete FROM found CROSS JOIN record ON id = column1 LEFT JOIN payload"
         " ON payload.record = record.inner WHERE +scope = ? AND (expires IS NULL OR expires > ?)",
@@ -305,8 +305,8 @@ def _find_erased(
     erased = {}
     db.execute("SAVEPOINT asking")
     for outer, inner in records:
-        if refusal := retracted(db, outer, inner):
-            erasure = get(db, refusal.by) if refusal.by else None
+        if refusal := refusal_if_retracted(db, outer, inner):
+            erasure = get_record(db, refusal.retraction_id) if refusal.retraction_id else None
             erased[outer.id] = team.epochs.get(erasure.scope if erasure else b"", team.log.changes[0].id)
     db.execute("ROLLBACK TO asking")
     db.execute("RELEASE asking")

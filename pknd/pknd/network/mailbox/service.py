@@ -35,7 +35,7 @@ from pknd.social.circles.membership import find_own_circle, membership
 from pknd.social.circles.team_membership import conflict, question
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called, find_circle
-from pknd.storage.keys.logins import Login, keep_login, read_login
+from pknd.storage.keys.logins import Login, read_login, save_login
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
 
@@ -306,7 +306,7 @@ class MailboxService:
                         if old.is_former_place and old.saved.address != address
                         else self._remove_mailbox(old)
                     )
-                await asyncio.to_thread(keep_login, keys_folder, address, login)
+                await asyncio.to_thread(save_login, keys_folder, address, login)
                 await box.end_trial()
             except BaseException:
                 await box.close()
@@ -353,7 +353,7 @@ class MailboxService:
             await box.clear_posted_marks()
         await self._env.store.write(lambda db: remove_mailbox(db, box.saved.number))
         if all(other.saved.address != box.saved.address for other in self.boxes):
-            await asyncio.to_thread(keep_login, self._deps.keys_folder, box.saved.address, None)
+            await asyncio.to_thread(save_login, self._deps.keys_folder, box.saved.address, None)
         if not self.boxes:
             self._deps.fetcher.fetch_from_mailbox = None
 

@@ -31,7 +31,7 @@ from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import encode_entry
 from pknd.network.mailbox.places.place import Place, PlaceError, PlaceFailure
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.mailboxes import save_entries
+from pknd.storage.store.social.mailboxes import save_file_entries
 
 T = TypeVar("T")
 
@@ -114,7 +114,7 @@ class MailboxStorage:
         catalogue = self.catalogue
         if changed := {name: catalogue.entries.get(name) for name in catalogue.changed}:
             await self._env.store.write(
-                lambda db: save_entries(
+                lambda db: save_file_entries(
                     db,
                     mailbox,
                     {name: encode_entry(entry) if entry else None for name, entry in changed.items()},

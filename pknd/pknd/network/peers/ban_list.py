@@ -10,7 +10,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.peers import refused_devices, violated
+from pknd.storage.store.social.peers import record_violation, refused_devices
 
 FIRST_BAN_MS = 60_000
 """After a first fault: long enough that it cannot be repeated for free, short enough that two versions with a
@@ -61,12 +61,12 @@ class BanList:
         now = self._env.now()
 
         def work(db: sqlite3.Connection) -> int:
-            return violated(
+            return record_violation(
                 db,
                 peer.device,
                 peer.author,
                 now=now,
-                refusal_ms=ban_duration_ms,
+                ban_duration_ms=ban_duration_ms,
                 forgiven_after_ms=FORGIVEN_AFTER_MS,
             )
 

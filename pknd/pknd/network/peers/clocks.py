@@ -29,7 +29,7 @@ class ClockMonitor:
 
     def record_time(self, device: DeviceId, time_ms: int) -> None:
         """Note the time that a device has told."""
-        self._env.store.changes.tell(Topic.CLOCKS)
+        self._env.store.changes.notify(Topic.CLOCKS)
         self._reported_origins[device] = time_ms - self._elapsed_ms()
 
     def record_comparison_hour(self, device: DeviceId, instant: int) -> None:
@@ -46,13 +46,13 @@ class ClockMonitor:
             self.record_time(device, self._env.now() - ahead)
             return
         if device not in self._agreed_origins:
-            self._env.store.changes.tell(Topic.CLOCKS)
+            self._env.store.changes.notify(Topic.CLOCKS)
         self._agreed_origins[device] = self._own_origin()
 
     def record_receipt_time(self, circle: str, time_ms: int, author: AuthorId, device: DeviceId) -> None:
         """Note the newest receipt of another person in a circle's mailbox. Members renew theirs daily."""
         if self._newest_receipts.get(circle) != (time_ms, author, device):
-            self._env.store.changes.tell(Topic.CLOCKS)
+            self._env.store.changes.notify(Topic.CLOCKS)
         self._newest_receipts[circle] = (time_ms, author, device)
 
     def forget_device(self, device: DeviceId) -> None:

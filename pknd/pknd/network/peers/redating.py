@@ -25,7 +25,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.rows import parts
+from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.people import devices_of
 
 _CHECK_SECONDS = 60.0
@@ -114,7 +114,7 @@ class DateRepairer:
     async def _may_repair(self) -> bool:
         """A clock that is behind makes all records look like ones from the future, so it needs a witness."""
         env, witnesses = self._env, self._clocks.agreeing_devices()
-        if not witnesses or env.store.pause.is_on:
+        if not witnesses or env.store.pause.is_active:
             return False
         return await env.store.read(lambda db: _is_clock_confirmed(db, witnesses, env.now()))
 
@@ -134,7 +134,9 @@ class DateRepairer:
 
     async def _repair_items(self) -> None:
         env = self._env
-        for batch in parts(await env.store.read(lambda db: future_items(db, env, env.now())), _BATCH_SIZE):
+        for batch in slice_into_batches(
+            await env.store.read(lambda db: future_items(db, env, env.now())), _BATCH_SIZE
+        ):
             writes = (self._try_repair(partial(redate, env=env, item=item)) for item in batch)
             if await self._may_repair() and (repaired_count := sum(await asyncio.gather(*writes))):
                 log.event("clock.redated", items=repaired_count)

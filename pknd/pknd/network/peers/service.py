@@ -48,9 +48,17 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.places import notes_by_author
+from pknd.storage.store.records.places import count_notes_by_author
 from pknd.storage.store.social.device_names import device_names
-from pknd.storage.store.social.peers import PeerRow, SavedBook, add_address, left, met, peers, save_book
+from pknd.storage.store.social.peers import (
+    PeerRow,
+    SavedAddressBook,
+    add_address,
+    peers,
+    record_connection,
+    record_disconnection,
+    save_address_book,
+)
 from pknd.storage.store.social.people import author_of, devices_of
 
 _MIN_PREFIX_CHARS = 8
@@ -274,7 +282,7 @@ class PeerDirectory:
         def work(db: sqlite3.Connection) -> None:
             add_address(db, actual_device, author, join_address(*address), Found.INTRODUCED)
             for peer, book in books.items():
-                save_book(db, peer, book)
+                save_address_book(db, peer, book)
 
         await self._env.store.write(work)
 
@@ -288,12 +296,16 @@ class PeerDirectory:
             if not is_direct:
                 self._dialer.address_book(row.device).set_public(None)
             # The user's other computers add to `addresses` alone.
-            book: SavedBook = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None))
-            book |= {address: saved for address, saved in row.book.items() if is_direct or saved[0] != PUBLIC}
+            book: SavedAddressBook = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None))
+            book |= {
+                address: saved
+                for address, saved in row.address_book.items()
+                if is_direct or saved[0] != PUBLIC
+            }
             self._dialer.add_entries(
                 row.device,
                 [AddressEntry(parse_address(address), *book[address]) for address in book],
-                row.found,
+                row.found_via,
             )
             if row.public_address and is_direct:
                 self._dialer.address_book(row.device).set_public(parse_address(row.public_address))
@@ -321,8 +333,10 @@ class PeerDirectory:
         book = to_saved_book(self._dialer.address_book(peer.device))
 
         def work(db: sqlite3.Connection) -> None:
-            met(db, peer.device, peer.author, address=address, found=found_by, version=peer.agent, now=now)
-            save_book(db, peer.device, book)
+            record_connection(
+                db, peer.device, peer.author, address=address, found_via=found_by, version=peer.agent, now=now
+            )
+            save_address_book(db, peer.device, book)
 
         await self._env.store.write(work)
 
@@ -331,7 +345,7 @@ class PeerDirectory:
         now = self._env.now()
 
         def work(db: sqlite3.Connection) -> None:
-            left(
+            record_disconnection(
                 db,
                 connection.peer.device,
                 now=now,
@@ -371,7 +385,7 @@ class PeerDirectory:
     def _describe_peers(
         self, db: sqlite3.Connection, view: PeopleView, progress: Mapping[DeviceId, Progress]
     ) -> tuple[Peer, ...]:
-        note_counts = notes_by_author(db)
+        note_counts = count_notes_by_author(db)
         rows = {row.device: row for row in peers(db)}
         connections = self._network.connections
         names = device_names(db)
@@ -406,7 +420,7 @@ class PeerDirectory:
         if connection is not None and not connection.is_relayed and not addresses:
             addresses = (join_address(*connection.remote),)
         found_by = self._dialer.discovery_method(device) or (
-            row.found if row is not None else Found.INBOUND.value
+            row.found_via if row is not None else Found.INBOUND.value
         )
         relay = None if connection is None else connection.route.relay
         book = _to_peer_addresses(self._dialer.address_book(device))
@@ -464,7 +478,7 @@ class PeerDirectory:
         return Notice("this network may block multicast", connect)
 
 
-def to_saved_book(book: AddressBook) -> SavedBook:
+def to_saved_book(book: AddressBook) -> SavedAddressBook:
     return {join_address(*entry.address): (entry.origin, entry.last_success) for entry in book.entries}
 
 

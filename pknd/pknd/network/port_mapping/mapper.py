@@ -25,7 +25,7 @@ from pknd.network.port_mapping.router import (
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Changes, Topic
+from pknd.storage.store.changes import ChangeNotifier, Topic
 from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.people import devices_of
 
@@ -58,7 +58,7 @@ class PortMapper:
     def __init__(
         self,
         config: ConfigFile,
-        changes: Changes,
+        changes: ChangeNotifier,
         port: Callable[[], int],
         random_bytes: Callable[[int], bytes],
         is_needed: Callable[[], Awaitable[bool]],
@@ -137,7 +137,7 @@ class PortMapper:
                     log.event(
                         "network.port", address=address, method=self.protocol_name, problem=self.problem
                     )
-                    self._changes.tell(Topic.PORT)
+                    self._changes.notify(Topic.PORT)
                 renewal_seconds = (
                     MAX_RENEWAL_SECONDS if self._mapping is None else self._mapping[1].seconds / 2
                 )
@@ -218,7 +218,7 @@ async def expects_others(env: Environment, people: CurrentView) -> bool:
 
     def work(db: sqlite3.Connection) -> bool:
         return len(devices_of(db, env.keys.author)) > 1 or any(
-            invitation.joined is None and invitation.content.expires > env.now()
+            invitation.joined_at is None and invitation.content.expires > env.now()
             for invitation in saved_invitations(db, own=True)
         )
 

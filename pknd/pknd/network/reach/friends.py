@@ -57,7 +57,9 @@ class Friends:
             # A guest may know a friend whom the invitation does not name. A new machine knows nobody.
             if (content := invitation.content).introducers or content.kind is not Kind.DEVICE:
                 valid_until = (
-                    content.expires if invitation.joined is None else invitation.joined + _USED_INVITATION_MS
+                    content.expires
+                    if invitation.joined_at is None
+                    else invitation.joined_at + _USED_INVITATION_MS
                 )
                 handles[invitation_handle(content.secret)] = valid_until, invitation.circle
                 if content.introducers and invitation.person and invitation.person not in self._memory.guests:

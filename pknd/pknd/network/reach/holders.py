@@ -10,7 +10,7 @@ from pkn_protocol.records.model import Record
 from pknd.network.channel.connection import Connection
 from pknd.network.reach.meetings import MeetingScheduler
 from pknd.social.circles.holders import present_copies
-from pknd.storage.store.contents.circle_contents import stated_copies
+from pknd.storage.store.contents.circle_contents import read_copy_holders
 
 _MAX_DIALLED_HOLDERS = 4
 _TIMEOUT_SECONDS = 5.0
@@ -21,7 +21,9 @@ async def reach_holder(meetings: MeetingScheduler, record: Record) -> None:
     env, view, network = meetings.env, meetings.people.view, meetings.network
     if record.kind != "file" or not (members := view.members(record.audience or "") - view.blocked):
         return
-    copies_by_version = await env.store.read(lambda db: stated_copies(db, now=env.now(), of=record.id))
+    copies_by_version = await env.store.read(
+        lambda db: read_copy_holders(db, now=env.now(), for_version=record.id)
+    )
     copies = present_copies(
         {**copies_by_version.get(record.id, {}), (record.author, record.by): 0}, members, view
     )

@@ -10,7 +10,7 @@ from cachetools import FIFOCache
 from pkn_protocol.channel.messages import Contact, Endpoint
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import REACH
+from pknd.storage.store.settings import PEER_REACHABILITY
 
 PUNCH_BACKOFF_MS = 24 * 3_600_000
 """Routers are seldom replaced, but laptops move."""
@@ -35,7 +35,7 @@ class ReachMemory:
         """None until the facts are loaded. A write before that would erase them."""
 
     async def load(self) -> None:
-        saved = await self._env.store.read(REACH.get)
+        saved = await self._env.store.read(PEER_REACHABILITY.get)
         self._saved = facts = saved or self._encode()
         self.guests = [_decode_author(guest) for guest in facts.get("guests", ())]
         self.inviters = [
@@ -52,7 +52,7 @@ class ReachMemory:
         if self._saved is not None and (encoded := self._encode()) != self._saved:
             # The write happens even if this call is cancelled.
             self._saved = {}
-            await self._env.store.write(lambda db: REACH.put(db, encoded))
+            await self._env.store.write(lambda db: PEER_REACHABILITY.put(db, encoded))
             self._saved = encoded
 
     def is_unpunchable(self, device: DeviceId) -> bool:
@@ -84,9 +84,9 @@ class ReachMemory:
 
 def save_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
     """Add to `ReachMemory.inviters` before the daemon starts."""
-    facts = REACH.get(db) or {}
+    facts = PEER_REACHABILITY.get(db) or {}
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
-    REACH.put(db, facts)
+    PEER_REACHABILITY.put(db, facts)
 
 
 def _decode_listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:

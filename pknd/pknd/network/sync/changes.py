@@ -35,8 +35,8 @@ from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.social.circle_members import noted_circles
-from pknd.storage.store.social.disputes import note_refuser, refusers
+from pknd.storage.store.social.circle_members import recorded_circles
+from pknd.storage.store.social.disputes import people_refusing_changes, set_refusing
 from pknd.storage.store.social.teams import team_of
 
 _MAX_ANSWER_BYTES = MAX_CHANGES * 1024
@@ -84,7 +84,7 @@ class ChangeExchange:
 
         def work(db: sqlite3.Connection) -> dict[str, tuple[bool, set[AuthorId]]]:
             # A stranger could invent a circle, and have this machine dial its people.
-            known_circles = noted_circles(db, view.me)
+            known_circles = recorded_circles(db, view.me)
             return {
                 team.id: people_to_tell(db, env, team) for team in former_teams if team.id in known_circles
             }
@@ -96,7 +96,7 @@ class ChangeExchange:
         )
         if disputed != self._disputed_teams:
             self._disputed_teams = disputed
-            env.store.changes.tell(Topic.PEOPLE)
+            env.store.changes.notify(Topic.PEOPLE)
 
     async def write_due_changes(self) -> None:
         """Write the changes and rosters that are due."""
@@ -259,9 +259,9 @@ class ChangeExchange:
             return None
         if not isinstance(reply, m.Changes):
             return None
-        if reply.refused != (person in await store.read(lambda db: refusers(db, circle))):
+        if reply.refused != (person in await store.read(lambda db: people_refusing_changes(db, circle))):
             with suppress(DiskFull):
-                await store.write(partial(note_refuser, circle=circle, person=person, refuses=reply.refused))
+                await store.write(partial(set_refusing, circle=circle, person=person, refuses=reply.refused))
         me = self._env.keys.author
         if (
             team

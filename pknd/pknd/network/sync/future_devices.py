@@ -15,7 +15,7 @@ from pkn_protocol.sync.wants import PairKey
 from pknd.network.sync.peer import SyncPeer
 from pknd.social.circles.legacy.abilities import Ability, lacks
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 
 _MAX_RECORDS_PER_AUTHOR = 256
 _SEND_INTERVAL_SECONDS = 0.25
@@ -57,4 +57,4 @@ def _device_record_ids_after(db: sqlite3.Connection, time: int) -> dict[AuthorId
 
 
 def _read_blocks(db: sqlite3.Connection, ids: list[Cid]) -> list[bytes]:
-    return [stored.record.block for cid in ids if (stored := get(db, cid))]
+    return [stored.record.block for cid in ids if (stored := get_record(db, cid))]

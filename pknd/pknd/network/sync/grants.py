@@ -24,7 +24,7 @@ from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices, known_epoch
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.caps import CapCheck
-from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.ingest import IngestStatus, ingest
 from pknd.storage.store.records.removed_devices import is_void, removal_notices, removed_at
 from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants
 from pknd.storage.store.social.teams import (
@@ -177,7 +177,9 @@ class GrantExchange:
         def work(db: sqlite3.Connection) -> bool:
             cap_check = CapCheck(db, self._caps)
             # A grant that gives another's key on is not stored.
-            admitted = [pair for pair in received if _is_forwarded_key(pair[0]) or cap_check.admits(pair[0])]
+            admitted = [
+                pair for pair in received if _is_forwarded_key(pair[0]) or cap_check.try_admit(pair[0])
+            ]
             has_news = take_rosters(
                 db, self._env, [pair for pair in admitted if is_about_named_circle(pair[0])]
             )
@@ -189,7 +191,7 @@ class GrantExchange:
                     not keys
                     or is_about_named_circle(record)
                     or is_void(db, record)
-                    or not cap_check.admits_keys(record.author)
+                    or not cap_check.can_store_keys(record.author)
                 ):
                     continue
                 ingest(db, record, now=now)
@@ -224,7 +226,7 @@ def _store_removals(
     removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
     if removals:
         known_people |= circle_people(db)
-    return Status.ADDED in [
+    return IngestStatus.ADDED in [
         ingest(db, removal, now=now).status for removal in removals if removal.author in known_people
     ]
 

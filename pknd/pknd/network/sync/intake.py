@@ -35,16 +35,16 @@ from pkn_protocol.values import dataclass, value_class
 from pknd.network.sync.signatures import MIN_PROCESS_BATCH, SignatureVerifier
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.circle_quota import CircleQuota
-from pknd.storage.store.records.ingest import Status, scope_of
+from pknd.storage.store.records.ingest import IngestStatus, scope_of
 from pknd.storage.store.records.lead_quota import LeadQuota
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.refusals import DROPPED
-from pknd.storage.store.records.relayed import opened
-from pknd.storage.store.records.retention import cut_records
-from pknd.storage.store.records.sums import held_of
+from pknd.storage.store.records.relayed import open_relay_cached
+from pknd.storage.store.records.retention import trim_to_quota
+from pknd.storage.store.records.sums import quota_usage_of
 from pknd.storage.store.rows import select_in
 
 _PEOPLE_KINDS = frozenset({"profile", "device", "grant", DEPARTURE})
@@ -83,7 +83,7 @@ class IngestResult:
 class CheckedBatch:
     """A batch before it is stored. `result` tells of the records that did not pass."""
 
-    arrivals: Sequence[Arrival]
+    arrivals: Sequence[IncomingRecord]
     result: IngestResult
 
 
@@ -131,7 +131,7 @@ class Intake:
     ) -> CheckedBatch:
         """Find what is wanted and valid, and store nothing. `may_deliver` judges sealed records."""
         result = IngestResult()
-        passed: list[Arrival] = []
+        passed: list[IncomingRecord] = []
         for arrival in await asyncio.to_thread(self._decode_and_verify, blocks, is_wanted, result):
             if arrival.inner is None or may_deliver(scope_of(arrival.record), arrival.inner):
                 passed.append(arrival)
@@ -147,11 +147,11 @@ class Intake:
 
     def _decode_and_verify(
         self, blocks: Sequence[bytes], is_wanted: Callable[[AuthorId], bool], result: IngestResult
-    ) -> list[Arrival]:
+    ) -> list[IncomingRecord]:
         """One thread for all steps: a single new record would mostly wait for its turn."""
         # Large batches that decode side by side end together, and leave the other core idle until then.
         with self._decode_lock if len(blocks) >= MIN_PROCESS_BATCH else nullcontext():
-            new_blocks = self._env.store.read_now(lambda db: _filter_new_blocks(db, blocks, result))
+            new_blocks = self._env.store.read_blocking(lambda db: _filter_new_blocks(db, blocks, result))
             arrivals = list(_decode_blocks(new_blocks, self._epochs(), is_wanted, result))
             signatures_by_record = [
                 signatures_of(record) for arrival in arrivals for record in _outer_and_inner(arrival)
@@ -168,26 +168,29 @@ class Intake:
         verified.sort(key=lambda arrival: _storage_order(arrival.record))
         return verified
 
-    async def _store_arrivals(self, arrivals: Sequence[Arrival], result: IngestResult) -> None:
+    async def _store_arrivals(self, arrivals: Sequence[IncomingRecord], result: IngestResult) -> None:
         now, near = self._env.now(), self._near()
 
         def work(db: sqlite3.Connection) -> None:
             admitted = self._filter_by_caps(db, arrivals, result)
             outcomes = ingest_many(db, admitted, now=now, near=near)
             for arrival, outcome in zip(admitted, outcomes, strict=True):
-                if outcome.status is Status.ADDED:
+                if outcome.status is IngestStatus.ADDED:
                     result.added.append(arrival.record)
-                    result.unsealed.append(arrival.cited)
-                    result.people_changed |= arrival.cited.kind in _PEOPLE_KINDS
+                    result.unsealed.append(arrival.cited_record)
+                    result.people_changed |= arrival.cited_record.kind in _PEOPLE_KINDS
                     result.people_changed |= isinstance(arrival.record.body, DeviceRetraction)
-                elif outcome.status is Status.REFUSED:
+                elif outcome.status is IngestStatus.REFUSED:
                     result.refuse(arrival.record.id, outcome.reason)
-                elif outcome.status is Status.UNKNOWN_DEVICE:
+                elif outcome.status is IngestStatus.UNKNOWN_DEVICE:
                     result.unknown_device_blocks.append(arrival.record.block)
-                elif outcome.status is Status.KNOWN:
+                elif outcome.status is IngestStatus.KNOWN:
                     result.known.append(arrival.record.id)
-                elif outcome.status is Status.RETRACTED and outcome.by is not None:
-                    if arrival.cited.kind in (*ABOUT_OR_RELAYED_KINDS, HIDDEN) or outcome.reason == DROPPED:
+                elif outcome.status is IngestStatus.RETRACTED and outcome.retraction_id is not None:
+                    if (
+                        arrival.cited_record.kind in (*ABOUT_OR_RELAYED_KINDS, HIDDEN)
+                        or outcome.reason == DROPPED
+                    ):
                         # Released programs keep these, and would offer them again.
                         result.refuse(arrival.record.id, "taken back")
                     elif arrival.inner is not None:
@@ -195,21 +198,21 @@ class Intake:
                         result.refuse(arrival.record.id, "retracted")
                     else:
                         result.retracted_count += 1
-                    retraction = get(db, outcome.by)
+                    retraction = get_record(db, outcome.retraction_id)
                     if retraction is not None and retraction.scope == b"":
                         result.retractions.append(retraction.record.block)
             for author in {arrival.record.author for arrival in arrivals}:
                 self._enforce_quota(db, author)
-            self._circle_quota().keep(db)
+            self._circle_quota().enforce(db)
             lead_quota = self._lead_quota()
             if any(record.author in lead_quota.leads for record in result.added):
-                result.people_changed |= lead_quota.keep(db)
+                result.people_changed |= lead_quota.enforce(db)
 
         await self._env.store.write(work, large=len(arrivals) > MAX_FETCHED_RECORDS)
 
     def _filter_by_caps(
-        self, db: sqlite3.Connection, arrivals: Sequence[Arrival], result: IngestResult
-    ) -> list[Arrival]:
+        self, db: sqlite3.Connection, arrivals: Sequence[IncomingRecord], result: IngestResult
+    ) -> list[IncomingRecord]:
         cap_check, admitted = CapCheck(db, self._caps), []
         # The user may have blocked somebody while the batch was verified.
         blocked = {
@@ -218,21 +221,21 @@ class Intake:
         for arrival in arrivals:
             if arrival.record.author in blocked:
                 result.refuse(arrival.record.id, NOT_WANTED)
-            elif cap_check.admits(arrival.record, arrival.inner):
+            elif cap_check.try_admit(arrival.record, arrival.inner):
                 admitted.append(arrival)
             else:
                 result.refuse(arrival.record.id, NO_ROOM)
-        result.authors_over_cap = cap_check.exceeded
+        result.authors_over_cap = cap_check.exceeding_authors
         return admitted
 
     def _enforce_quota(self, db: sqlite3.Connection, author: AuthorId) -> None:
         quota = self._quota(author)
         if quota is None:
             return
-        usage = held_of(db, author)
+        usage = quota_usage_of(db, author)
         if usage.bytes <= quota.bytes and (quota.records is None or usage.records <= quota.records):
             return
-        cut_records(db, author, quota)
+        trim_to_quota(db, author, quota)
 
 
 def _decode_blocks(
@@ -240,7 +243,7 @@ def _decode_blocks(
     epochs: Mapping[bytes, EpochKey],
     is_wanted: Callable[[AuthorId], bool],
     result: IngestResult,
-) -> Iterator[Arrival]:
+) -> Iterator[IncomingRecord]:
     """Decode records, and open those whose key is here. No signature is verified yet."""
     for block in blocks:
         try:
@@ -248,20 +251,20 @@ def _decode_blocks(
             if not is_wanted(record.author):
                 result.refuse(record.id, NOT_WANTED)
             elif isinstance(record.body, Sealed) and record.body.tag in epochs:
-                yield Arrival(record, open_unverified(record, epochs[record.body.tag]))
+                yield IncomingRecord(record, open_unverified(record, epochs[record.body.tag]))
             else:
-                yield Arrival(record)
+                yield IncomingRecord(record)
         except TooNew:
             result.refuse(dag_cbor_cid(block), "too new")
         except (RecordError, BadEncoding, CannotOpen) as error:
             result.fault = _bad_record_error(error)
 
 
-def _outer_and_inner(arrival: Arrival) -> tuple[Record, ...]:
+def _outer_and_inner(arrival: IncomingRecord) -> tuple[Record, ...]:
     return (arrival.record,) if arrival.inner is None else (arrival.record, arrival.inner)
 
 
-def _is_valid(arrival: Arrival, verdicts: Sequence[Sequence[bool]], result: IngestResult) -> bool:
+def _is_valid(arrival: IncomingRecord, verdicts: Sequence[Sequence[bool]], result: IngestResult) -> bool:
     """Judge by the signatures of all `_outer_and_inner`; what is wrong is noted in `result`."""
     try:
         for record, valid in zip(_outer_and_inner(arrival), verdicts, strict=True):
@@ -272,11 +275,11 @@ def _is_valid(arrival: Arrival, verdicts: Sequence[Sequence[bool]], result: Inge
         else:
             result.fault = _bad_record_error(error)
         return False
-    if isinstance(arrival.cited.body, Sealed):
+    if isinstance(arrival.cited_record.body, Sealed):
         result.refuse(arrival.record.id, SEALED_FOR_OTHERS)
         return False
     if arrival.inner is not None and arrival.inner.kind == RELAYED:
-        opened(arrival.inner.block)
+        open_relay_cached(arrival.inner.block)
     return True
 
 

@@ -19,9 +19,9 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.forgetting import forget_lead
 from pknd.storage.store.social.leads import (
     hidden_leads,
-    hiding_due,
     is_hidden_lead,
     lead_lists,
+    plan_lead_hiding,
     put_lead_list,
     remove_lead_list,
     unhide_leads,
@@ -92,7 +92,7 @@ class LeadKeeper:
             has_own_list_changed = (
                 named_friends(db, view, self._people.give_leads) != view.partners.own_friends
             )
-            return new_lists, ended_lists, has_own_list_changed or any(hiding_due(db, view.leads, ()))
+            return new_lists, ended_lists, has_own_list_changed or any(plan_lead_hiding(db, view.leads, ()))
 
         new_lists, ended_lists, is_outdated = await store.read(find_changes)
         if new_lists or ended_lists:

@@ -55,10 +55,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import COPY_SCOPE
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.floors import floors
+from pknd.storage.store.records.floors import all_floors
 from pknd.storage.store.records.lead_quota import lift_cuts
-from pknd.storage.store.records.row_feed import RowNews
-from pknd.storage.store.social.acquaintances import note_acquaintances
+from pknd.storage.store.records.row_feed import CommittedRowChanges
+from pknd.storage.store.social.acquaintances import remember_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
 from pknd.storage.store.social.teams import known_circles
 
@@ -156,7 +156,7 @@ class Sync:
         """Store records of a file that somebody has packed, by the rules for a peer of that person."""
         view = self._people.view
         if packer not in view.former | view.trusted | view.blocked | {view.me}:
-            await self._env.store.write(lambda db: note_acquaintances(db, [packer]))
+            await self._env.store.write(lambda db: remember_acquaintances(db, [packer]))
             await self._people.refresh()
         wanted_authors = (view.near | {packer}) - view.blocked
         result = await self._intake.check_and_store(
@@ -214,7 +214,7 @@ class Sync:
     async def wait_until_caught_up(self, seconds: float, *, compared: bool = False) -> bool:
         """Wait until `is_caught_up`, and return whether that took less than `seconds`."""
         condition = partial(self.is_caught_up, compared=compared)
-        return await self._env.store.changes.until(condition, Topic.SYNC, seconds=seconds)
+        return await self._env.store.changes.wait_until(condition, Topic.SYNC, seconds=seconds)
 
     def _is_behind(self, peer: SyncPeer | None, *, compared: bool) -> bool:
         if peer is None or not peer.started.is_set():
@@ -341,7 +341,7 @@ class Sync:
         """Fit the records of leads to their room, after it or their lists have changed."""
         quota = self.shares.lead_quota()
         try:
-            has_left_out_leads = await self._env.store.write(quota.keep) if quota.leads else False
+            has_left_out_leads = await self._env.store.write(quota.enforce) if quota.leads else False
             if has_left_out_leads:
                 await self._people.refresh()
             await self._lift_lead_cuts()
@@ -350,7 +350,7 @@ class Sync:
             log.failure("sync.leads_not_fitted", error)
 
     async def _lift_lead_cuts(self) -> None:
-        if authors := await self._env.store.read(self.shares.lead_quota().liftable):
+        if authors := await self._env.store.read(self.shares.lead_quota().liftable_authors):
             await self._env.store.write(partial(lift_cuts, authors=authors))
             await self._people.refresh()
 
@@ -392,7 +392,7 @@ class Sync:
             peer.records_in, peer.records_out = self._node.counts(peer.connection_id)
 
     def _run_effects(self, effects: Sequence[e.Effect]) -> None:
-        self._env.store.changes.tell(Topic.SYNC)
+        self._env.store.changes.notify(Topic.SYNC)
         for effect in effects:
             if isinstance(effect, e.WakeAt):
                 self._wake_at = effect.time
@@ -589,7 +589,7 @@ class Sync:
             seconds = min(seconds, max(0, self._wake_at - self._env.now()) / 1000)
         await self._timer_changed.wait(seconds)
 
-    def _on_rows(self, news: RowNews) -> None:
+    def _on_rows(self, news: CommittedRowChanges) -> None:
         self._node.rows_changed(news.rows, news.version)
 
     async def _follow_changes(self) -> None:
@@ -614,7 +614,7 @@ class Sync:
             return (
                 epochs(db),
                 circle_tags,
-                {author: (floor.time, floor.id) for author, floor in floors(db).items()},
+                {author: (floor.time, floor.id) for author, floor in all_floors(db).items()},
             )
 
         async with self._refresh_lock:

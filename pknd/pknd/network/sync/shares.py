@@ -84,13 +84,13 @@ class DiskShares:
 
     def has_gained_room(self, db: sqlite3.Connection) -> bool:
         """Tell whether there is room again for records that were cut off in a circle."""
-        return bool(self.circle_quota().liftable(db, self._people.view.writers))
+        return bool(self.circle_quota().liftable_authors(db, self._people.view.writers))
 
     def lift_floors(self, db: sqlite3.Connection) -> None:
         """Take away the floors of the authors who have room again."""
         view = self._people.view
-        lift_floors(db, self.quota, without=view.writers.union(view.leads))
-        self.circle_quota().lift(db, view.writers)
+        lift_floors(db, self.quota, excluded=view.writers.union(view.leads))
+        self.circle_quota().lift_floors(db, view.writers)
 
     def caps(self, author: AuthorId) -> Caps | None:
         """Return the caps of an author; None for the user."""

@@ -13,11 +13,11 @@ from pkn_protocol.records.model import Grant, Record, Sealed
 from pkn_protocol.records.recognised import RECOGNISED_MARK
 from pkn_protocol.sync.effects import ReadRecords
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts, RowName, RowsQuery, RowsRead
-from pknd.storage.store.records.lookup import Travelling, of_shorts, travelling
+from pknd.storage.store.records.lookup import WireRecord, get_wire_record, resolve_short_ids
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.row_feed import RowFeed
-from pknd.storage.store.records.sums import PeriodRow, ids_of_row, is_uneven, sums_at
-from pknd.storage.store.rows import select_found
+from pknd.storage.store.records.sums import PeriodRow, has_expired_or_future, ids_in_period, sums_at
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.teams import known_circle
 
 FULL_SCAN_THRESHOLD = 1000
@@ -42,7 +42,7 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
         refused.setdefault(name.author, []).append(name)
     unfiltered_authors: dict[AuthorId, bytes] = {}
     for author, floor in query.authors.items():
-        if is_uneven(db, author, query.at):
+        if has_expired_or_future(db, author, query.at):
             uneven_authors.add(author)
         elif floor is None and author not in refused:
             unfiltered_authors[author] = query.pair.hash(author)
@@ -70,7 +70,7 @@ def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> d
         if author is None or not query.covers(scope, author):
             continue
         refused = query.refused.get(RowName(scope, author, period), frozenset())
-        ids = ids_of_row(db, PeriodRow(scope, author, period), at=query.at, floor=query.authors[author])
+        ids = ids_in_period(db, PeriodRow(scope, author, period), at=query.at, floor=query.authors[author])
         ids_by_row[(scope, author_hash, period)] = [cid for cid in ids if cid not in refused]
     return ids_by_row
 
@@ -81,8 +81,10 @@ def read_records(
     """Blocks, and the whole ids that are missing; what may not be seen is missing like what is not held."""
     blocks: dict[bytes, None] = {}
     missing: list[Cid] = []
-    requested = [(cid, travelling(db, cid)) for cid in request.ids]
-    requested += [match for author, short_ids in request.named for match in of_shorts(db, author, short_ids)]
+    requested = [(cid, get_wire_record(db, cid)) for cid in request.ids]
+    requested += [
+        match for author, short_ids in request.named for match in resolve_short_ids(db, author, short_ids)
+    ]
     sealed_ids = [cid for cid, wire_record in requested if wire_record and wire_record.scope]
     withheld = _recognised_to_withhold(db, sealed_ids, peer, request.scopes - request.bare_scopes)
     for index, (cid, wire_record) in enumerate(requested):
@@ -108,7 +110,7 @@ def locate_records(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowN
 
 def known_short_ids(db: sqlite3.Connection, author: AuthorId, short_ids: Sequence[ShortId]) -> set[ShortId]:
     """Those that name a record which is held, or was retracted."""
-    return {short_id(cid) for cid, _ in of_shorts(db, author, short_ids)}
+    return {short_id(cid) for cid, _ in resolve_short_ids(db, author, short_ids)}
 
 
 def _stored_sums(
@@ -129,7 +131,7 @@ def _stored_sums(
 def _subtract_refused(
     db: sqlite3.Connection, total: PeriodSum, row: PeriodRow, refused: Collection[Cid], query: RowsQuery
 ) -> PeriodSum:
-    for cid in ids_of_row(db, row, at=query.at, floor=query.authors[row.author]):
+    for cid in ids_in_period(db, row, at=query.at, floor=query.authors[row.author]):
         if cid in refused:
             total = total.without_id(cid)
     return total
@@ -151,7 +153,7 @@ def _recognised_to_withhold(
             tag not in proven_tags for tag in circle.readable_by(peer) or circle.epochs
         )
 
-    rows = select_found(
+    rows = select_from_values(
         db,
         "SELECT outside.id, opened.audience FROM found CROSS JOIN record AS outside ON outside.id = column1"
         " CROSS JOIN record AS opened ON opened.rowid = outside.inner WHERE +opened.mark = ?",
@@ -163,11 +165,11 @@ def _recognised_to_withhold(
 
 
 def _sendable_block(
-    db: sqlite3.Connection, cid: Cid, wire_record: Travelling | None, scopes: Collection[bytes]
+    db: sqlite3.Connection, cid: Cid, wire_record: WireRecord | None, scopes: Collection[bytes]
 ) -> bytes | None:
     if wire_record is None:
         retraction_id = retraction_of(db, cid)
-        wire_record = travelling(db, retraction_id) if retraction_id is not None else None
+        wire_record = get_wire_record(db, retraction_id) if retraction_id is not None else None
     if wire_record is None:
         return None
     return None if wire_record.audience is not None or wire_record.scope not in scopes else wire_record.block

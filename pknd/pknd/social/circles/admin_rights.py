@@ -14,9 +14,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.admins import noted_admins
-from pknd.storage.store.records.departures import apply_admin, digest_of, with_admin_right
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.admins import stored_admins
+from pknd.storage.store.records.departures import apply_admin, digest_of, ids_with_admin_right
+from pknd.storage.store.records.lookup import decode_stored
 
 _NO_RIGHT = b"void"
 """Marker stored instead of a digest for a person whose promotion to admin turned out to be invalid."""
@@ -24,7 +24,7 @@ _NO_RIGHT = b"void"
 
 def new_admins(db: sqlite3.Connection, view: PeopleView) -> list[tuple[str, AuthorId]]:
     """Find the current admins who are not yet stored as admins. Return (circle id, person) pairs."""
-    noted = noted_admins(db)
+    noted = stored_admins(db)
     present = ((audience, one) for audience, circle in view.circles.items() for one in circle.admins)
     return [one for one in present if noted.get(one, b"") is not None]
 
@@ -43,7 +43,7 @@ def former_admins_due(
     Return tuples of (circle id, person, hash of the admins' lists of the person's valid records,
     ids of the records that still count).
     """
-    noted, due = noted_admins(db), []
+    noted, due = stored_admins(db), []
     for audience, circle in view.circles.items():
         former = {one for name, one in noted if name == audience}.union(circle.removers) - circle.admins
         lists = _departures(db, circle) if former or circle.root else {}
@@ -56,7 +56,7 @@ def former_admins_due(
             ids = {cid for one in parts or () for cid in one.ids}
             if parts is not None and listed_from(parts) is None:
                 # The removal arrives before its departure. Erased words must not return in between.
-                ids |= with_admin_right(db, audience, person)
+                ids |= ids_with_admin_right(db, audience, person)
             due.append((audience, person, digest, ids))
     return due
 
@@ -95,7 +95,7 @@ def _departures(db: sqlite3.Connection, circle: AnyCircle) -> dict[AuthorId, lis
         " WHERE record.kind = ? AND record.audience = ? AND record.understood",
         (KIND, circle.id),
     )
-    waiting = {cid: part for cid, block in rows if (part := departure_part(decoded(block)))}
+    waiting = {cid: part for cid, block in rows if (part := departure_part(decode_stored(block)))}
     found: dict[AuthorId, list[DeparturePart]] = defaultdict(list)
 
     def has_right(sealed: Cid, author: AuthorId) -> bool:

@@ -25,7 +25,7 @@ from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.settings import CORRECTED
+from pknd.storage.store.settings import ROSTER_CORRECTED_AT
 from pknd.storage.store.social.teams import known_circle
 
 
@@ -131,7 +131,7 @@ class CircleCommands:
         members, read = view.members(circle), self._env.store.read
         said = self._clock_warnings(members)
         # In a release that took the original of a corrected roster, that outranks this one.
-        if (await read(CORRECTED.of(circle).get) or 0) > self._env.now() and (
+        if (await read(ROSTER_CORRECTED_AT.of(circle).get) or 0) > self._env.now() and (
             old := await read(lambda db: lacking(db, members, Ability.CORRECTED_ROSTERS))
         ):
             said.append(

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Remove, SetMailbox
 from pkn_protocol.teams.team import Team
-from pknd.storage.store.settings import CONFIRMED
+from pknd.storage.store.settings import CONFIRMED_REMOVAL
 from pknd.storage.store.social.teams import team_of
 
 
@@ -22,10 +22,10 @@ def pending_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[C
         one.id: act.person
         for one, act in team.log.acts(Remove)
         if one.author == me and one.time >= since and not act.asked and act.person not in team.people
-        if not CONFIRMED.of(one.id).exists(db)
+        if not CONFIRMED_REMOVAL.of(one.id).exists(db)
     }
 
 
 def note_confirmed(db: sqlite3.Connection, removals: Iterable[Cid]) -> None:
     for removal in removals:
-        CONFIRMED.of(removal).put(db, b"")
+        CONFIRMED_REMOVAL.of(removal).put(db, b"")

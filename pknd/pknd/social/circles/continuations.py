@@ -25,10 +25,16 @@ from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import ANSWERED
-from pknd.storage.store.social.circles import choose_circle, rostered_circles
+from pknd.storage.store.settings import CONTINUATION_ANSWERED
+from pknd.storage.store.social.circles import rostered_circles, set_circle_choice
 from pknd.storage.store.social.people import claimed_names, device_block, devices_of
-from pknd.storage.store.social.teams import add_changes, choose_root, continuations, known_circle, team_from
+from pknd.storage.store.social.teams import (
+    add_changes,
+    choose_log_root,
+    continuations,
+    known_circle,
+    team_from_root,
+)
 
 _C = TypeVar("_C", bound=AnyCircle)
 
@@ -76,15 +82,15 @@ def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
 
     Lists compete after a member takes over as the new admin. `root` identifies the chosen list.
     """
-    choose_root(db, circle, root)  # `root` is the first change in the chosen list's log.
-    choose_circle(db, circle, is_in=True)
+    choose_log_root(db, circle, root)  # `root` is the first change in the chosen list's log.
+    set_circle_choice(db, circle, is_in=True)
     for other in continuations(db):
         if other.id == circle:
             note_answered(db, other)
 
 
 def note_answered(db: sqlite3.Connection, offer: Team) -> None:
-    ANSWERED.of(offer.root).put(db, True)
+    CONTINUATION_ANSWERED.of(offer.root).put(db, True)
 
 
 def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
@@ -93,7 +99,7 @@ def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) 
         one
         for one in continuations(db)
         if one.owner not in blocked
-        and ANSWERED.of(one.root).get(db) is None
+        and CONTINUATION_ANSWERED.of(one.root).get(db) is None
         and may_offer(one, known_circle(db, one.id), me)
     ]
 
@@ -104,7 +110,9 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
     A circle has several variants once a member takes it over as its new admin. The original is one of them.
     """
     continued, listed = continuations(db), rostered_circles(db)
-    originals = [team_from(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}]
+    originals = [
+        team_from_root(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}
+    ]
     return [
         one
         for one in (*originals, *continued)
@@ -153,7 +161,7 @@ def doubts(
         yield f"an admin of {old.name} is online, so you would split it"
     if view.me in old.people and not old.has_past(view.me):
         yield "you cannot read its earliest pages, so newcomers would not get them"
-    if env.store.pause.is_on:
+    if env.store.pause.is_active:
         yield "this computer is back at an earlier state, and may list people who were removed since"
     if behind := lacking(db, old.people - old.admins, Ability.TEAM_LOG):
         yield f"{view.listed(behind)} must update pkn to come along"

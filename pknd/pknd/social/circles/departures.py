@@ -29,18 +29,23 @@ from pknd.social.circles.admin_rights import with_right
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of, with_admin_right
+from pknd.storage.store.records.departures import (
+    apply_departure,
+    digest_of,
+    ids_with_admin_right,
+    reinstate_writer,
+)
 from pknd.storage.store.records.floors import floor_of
 from pknd.storage.store.records.former_members import (
     applied_floor,
     former_members,
-    is_held_item,
-    is_noted_reader,
+    has_reader_role,
+    is_stored_item,
 )
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import knowledge
+from pknd.storage.store.records.versions import gather_knowledge
 
 
 def write_sealed(
@@ -71,7 +76,7 @@ def write_sealed(
             extra=extra,
         )
         wire = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-        if ingest(db, wire, now=now, inner=record).status is Status.ADDED:
+        if ingest(db, wire, now=now, inner=record).status is IngestStatus.ADDED:
             written.append(wire)
     return written
 
@@ -115,7 +120,7 @@ def carry_over_departure(
         person,
         _listable(db, old.id, person, is_admin=is_admin, withheld=False),
         floor=max(filter(None, floors), default=None),
-        was_admin=is_admin or bool(with_admin_right(db, old.id, person)),
+        was_admin=is_admin or bool(ids_with_admin_right(db, old.id, person)),
     )
     return write_sealed(db, env, old.id, epoch, KIND, fields, time=now)
 
@@ -128,7 +133,7 @@ def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
     if record.kind == KIND:
         return not has_admin_right(db, record)
     if record.kind == DROP:
-        others = (held for cid in record.replaces if (held := get(db, cid)))
+        others = (held for cid in record.replaces if (held := get_record(db, cid)))
         return any(one.record.author != record.author for one in others) and not has_admin_right(db, record)
     if (signed := parse_sign_off(record)) is not None:
         return signed.needs_admin and not has_admin_right(db, record)
@@ -138,7 +143,7 @@ def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
     if record.kind == PLACE and (said := read_placement(record)).path is None and not said.trash:
         return False
     state = state_of(db, record.item)
-    rights = Rights(state.owner, state.audience, state.kind in (PAGE, ""), knowledge(db, record.item))
+    rights = Rights(state.owner, state.audience, state.kind in (PAGE, ""), gather_knowledge(db, record.item))
     return not rights.may_change(record)
 
 
@@ -155,13 +160,13 @@ def _listable(
         " WHERE record.author = ? AND record.audience = ? AND outside.wire",
         (is_admin, withheld, person, circle),
     )
-    is_reader = is_noted_reader(db, circle, person)
+    is_reader = has_reader_role(db, circle, person)
     return [
         cid
         for cid, block, counts, kind, item in rows
         # A reader's retraction of a remark acts although it is withheld.
-        if (counts or (is_reader and kind == "retraction" and not is_held_item(db, item)))
-        and (is_admin or not lacks_right(db, decoded(block)))
+        if (counts or (is_reader and kind == "retraction" and not is_stored_item(db, item)))
+        and (is_admin or not lacks_right(db, decode_stored(block)))
     ]
 
 
@@ -182,7 +187,7 @@ def departures_due(
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
         if circle in view.circles and author in view.removers(circle):
-            written[circle].append(decoded(block))
+            written[circle].append(decode_stored(block))
     said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
     for circle, records in written.items():
         for one in with_right(db, view.circles[circle], records):
@@ -202,7 +207,7 @@ def departures_due(
             is_early = person not in readers and listed_from(_parts(records)) is None
             if not (
                 is_early
-                and is_noted_reader(db, circle, person)
+                and has_reader_role(db, circle, person)
                 and person not in view.circles[circle].never_seated
             ):
                 due[person, circle] = records
@@ -214,7 +219,7 @@ def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
     again = False  # True if records that were refused earlier must be fetched again.
     for (person, circle), records in departures_due(db, view).items():
         if records is None:
-            apply_return(db, circle, person)
+            reinstate_writer(db, circle, person)
         else:
             again |= apply_departure(
                 db,
@@ -224,7 +229,7 @@ def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
                 _digest(view.circles[circle], person, records),
                 # No admin knew of such a person, so no departure will come.
                 complete=person in view.circles[circle].never_seated,
-                reader_after=_reader_after(view.circles[circle], person),
+                earlier_epochs=_reader_after(view.circles[circle], person),
             )
     return again
 

@@ -25,9 +25,9 @@ from pkn_protocol.teams.team import Team
 from pknd.social.circles.continuations import offers
 from pknd.social.trust.audiences import circle_label, circles_called, full_circle_name
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circle_members import noted_circles
-from pknd.storage.store.social.disputes import forget_changes, refusers
-from pknd.storage.store.social.teams import arrivals_of, team_of, teams
+from pknd.storage.store.social.circle_members import recorded_circles
+from pknd.storage.store.social.disputes import forget_changes, people_refusing_changes
+from pknd.storage.store.social.teams import change_arrival_times, team_of, teams
 
 _MAX_LISTED_NAMES = 5
 
@@ -38,7 +38,9 @@ def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[t
     Members refuse such a removal if they learned first that the user had been removed.
     """
     # The other party of a dispute refuses in any case.
-    is_refused = any(one in team.people or one not in team.removers for one in refusers(db, team.id))
+    is_refused = any(
+        one in team.people or one not in team.removers for one in people_refusing_changes(db, team.id)
+    )
     return find_forgettable_removals(team.log, me) if is_refused else []
 
 
@@ -93,14 +95,14 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
     me, log, name = view.me, team.log, circle_label(view, team)
     is_in, admins = team.id in view.circles, _named(view, team, team.admins)
     # A stranger must not raise an alert by inventing a circle.
-    if not is_in and team.id not in noted_circles(db, me):
+    if not is_in and team.id not in recorded_circles(db, me):
         return None
 
     def step(text: str, kind: Step) -> Notice:
         return Notice(text, NextStep(kind, {"circle": name}))
 
     def is_recent(changes: list[Cid]) -> bool:
-        arrivals = arrivals_of(db, team.id) if changes else {}
+        arrivals = change_arrival_times(db, team.id) if changes else {}
         return any(abs(now - arrivals.get(one, 0)) <= WITNESS_PERIOD_MS for one in changes)
 
     # A second continuation would split the circle.

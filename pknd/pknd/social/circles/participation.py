@@ -26,8 +26,8 @@ from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.audiences import circles_called, find_circle, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.settings import ASKS_TEAM
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle, opt_into_circle
+from pknd.storage.store.settings import SENDS_QUERIES_TO_TEAM
+from pknd.storage.store.social.circles import circle_choices, opt_into_circle, set_circle_choice
 from pknd.storage.store.social.teams import known_circle, known_circles
 
 _ROSTER_SECONDS = 5.0
@@ -85,7 +85,7 @@ class Participation(CircleCommands):
         # The new view ends the connections to the members.
         state = await self._tell_admins(circle, Seat(circle.id))
         if is_refused := state is JoinState.UNKNOWN and view.me in circle.admins:
-            await store.write(lambda db: choose_circle(db, circle.id, is_in=True))
+            await store.write(lambda db: set_circle_choice(db, circle.id, is_in=True))
         await self._people.circles_changed(())
         if is_refused:
             raise conflict(
@@ -123,7 +123,7 @@ class Participation(CircleCommands):
             said = "this computer has forgotten the refused removals, and takes the members' list"
             return with_warnings(await self.present(await store.read(lambda db: stored(db, team))), said)
         circle = await store.read(lambda db: _circle_to_join(db, view, ref))
-        had_left = (await store.read(choices_of_circles)).get(circle.id) is False
+        had_left = (await store.read(circle_choices)).get(circle.id) is False
         await store.write(lambda db: opt_into_circle(db, circle.id))
         await self._people.circles_changed(())
         joined = await self.present(circle)
@@ -133,7 +133,7 @@ class Participation(CircleCommands):
         state = await self._tell_admins(circle, Seat(circle.id, back=True))
         admin = membership(circle).approver_name(view)
         if state is JoinState.ADMITTED:
-            await store.changes.until(
+            await store.changes.wait_until(
                 lambda: circle.id in self._people.view.circles, Topic.PEOPLE, seconds=_ROSTER_SECONDS
             )
             return await self.present(circle)
@@ -148,7 +148,7 @@ class Participation(CircleCommands):
         circle = find_circle(self._people.view, ref)
         if followed_team(circle):
             raise conflict(f"{circle.name} is a section, and follows its team", "name the team instead")
-        await self._env.store.write(lambda db: ASKS_TEAM.of(circle.id).put(db, request.on))
+        await self._env.store.write(lambda db: SENDS_QUERIES_TO_TEAM.of(circle.id).put(db, request.on))
         await self._people.circles_changed(())
         return await self.present(circle)
 
@@ -186,7 +186,9 @@ class Participation(CircleCommands):
         # A member does not announce its copy, so it is asked again each second.
         for _ in range(_HANDOVER_SECONDS):
             self._ask_for_copies()
-            if await store.changes.until(lambda: store.read(is_copied), Topic.COMMITS, seconds=1, gather=0.1):
+            if await store.changes.wait_until(
+                lambda: store.read(is_copied), Topic.COMMITS, seconds=1, gather=0.1
+            ):
                 return
         if not yes:
             raise question(

@@ -12,10 +12,10 @@ from pknd.social.circles.rosters import without, write_roster
 from pknd.social.trust.own_circles import write_grants
 from pknd.social.trust.view import read_view
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.removed_devices import is_complete, removed_at
+from pknd.storage.store.records.removed_devices import is_removal_complete, removed_at
 from pknd.storage.store.social.circles import circles_of, end_epoch
 from pknd.storage.store.social.own_settings import undo_void_settings
-from pknd.storage.store.social.teams import roster_circles
+from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_DEVICE_REMOVALS = 5
 """Limit on the key rotations that one other person's removed devices cause within `REMOVALS_MS`."""
@@ -37,7 +37,9 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
     )
     # Wait for all records of the removal of the user's own device, or a thief could choose the readers.
     return [
-        (author, device) for author, device in rows.fetchall() if author != me or is_complete(db, me, device)
+        (author, device)
+        for author, device in rows.fetchall()
+        if author != me or is_removal_complete(db, me, device)
     ]
 
 
@@ -62,7 +64,7 @@ def renew_circles(
         if robbed.isdisjoint({view.me, *view.readers(circle)}):
             continue
         end_epoch(db, view.me, circle)
-        if circle in view.circles and (named := roster_circles(db, view.me).get(circle)) is not None:
+        if circle in view.circles and (named := owned_roster_circles(db, view.me).get(circle)) is not None:
             # `intruders` maps a circle's id to people to remove in the same step.
             members = without(named, (intruders or {}).get(circle, ()))
             grants += write_roster(db, env, named.name, members, begin=True)

@@ -14,14 +14,14 @@ from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_upkeep import may_act
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import decoded
-from pknd.storage.store.social.disputes import forgotten_tags
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import decode_stored
+from pknd.storage.store.social.disputes import forgotten_epoch_tags
 from pknd.storage.store.social.teams import team_of
 
 
 def resealing_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
-    team = team_of(db, circle) if forgotten_tags(db, circle) else None
+    team = team_of(db, circle) if forgotten_epoch_tags(db, circle) else None
     return team is not None and may_act(db, env, team) and not stored_due(db, team)
 
 
@@ -34,16 +34,16 @@ def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Re
     if not resealing_due(db, env, circle):
         return []
     key = TeamWriter(db, env, circle).key()
-    for tag in forgotten_tags(db, circle):
+    for tag in forgotten_epoch_tags(db, circle):
         # A departure belongs to the removal that was forgotten.
         rows = db.execute(
             "SELECT block FROM record WHERE kind <> 'departure' AND understood AND rowid IN"
             " (SELECT inner FROM record WHERE wire AND scope = ? AND author = ?) ORDER BY rowid",
             (tag, keys.author),
         )
-        for inner in [one for (block,) in rows if (one := decoded(block)).by == keys.device]:
+        for inner in [one for (block,) in rows if (one := decode_stored(block)).by == keys.device]:
             sealed = seal_record(inner, epoch=key, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-            if ingest(db, sealed, now=env.now(), inner=inner).status is Status.ADDED:
+            if ingest(db, sealed, now=env.now(), inner=inner).status is IngestStatus.ADDED:
                 written.append(sealed)
         # Peers get a content by the scope of the record inside.
         db.execute(

@@ -11,7 +11,7 @@ from pkn_protocol.records.membership import mark
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.settings import RETURNING
+from pknd.storage.store.settings import RETURN_REQUEST
 
 _MAX_ALERTS = 5
 """Maximum number of rejoin requests per circle in the status report. The circle's details list them all."""
@@ -24,12 +24,12 @@ def needs_admin(circle: AnyCircle, person: AuthorId) -> bool:
 
 
 def note_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> None:
-    RETURNING.of(circle.id, person).put(db, _absence(circle, person))
+    RETURN_REQUEST.of(circle.id, person).put(db, _absence(circle, person))
 
 
 def has_asked(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
     """Tell whether this machine has ever received a person's request to rejoin the circle."""
-    return RETURNING.of(circle.id, person).exists(db)
+    return RETURN_REQUEST.of(circle.id, person).exists(db)
 
 
 def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> list[AuthorId]:
@@ -37,7 +37,7 @@ def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> li
     if view.me not in circle.admins or circle.id not in view.circles:
         return []
     # Few of the former members have ever asked.
-    asked = RETURNING.of(circle.id, "").members(db)
+    asked = RETURN_REQUEST.of(circle.id, "").members(db)
     return [
         one
         for one in sorted(one for one in circle.former - view.blocked if one.hex() in asked)

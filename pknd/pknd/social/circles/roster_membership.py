@@ -27,8 +27,8 @@ from pknd.social.trust.view import PeopleView, is_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.settings import GIVEN_UP
-from pknd.storage.store.social.circles import choose_circle, rosters
+from pknd.storage.store.settings import LEFT_ROSTER_SEAT
+from pknd.storage.store.social.circles import rosters, set_circle_choice
 from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
 
 
@@ -73,13 +73,13 @@ class RosterMembership:
         return write_roster(db, env, self._name(), staying, begin=True, barred=people, strict=how.strict)
 
     def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
-        choose_circle(db, self.circle.id, is_in=False)
+        set_circle_choice(db, self.circle.id, is_in=False)
         return write_roster(db, env, self._name(), {}, begin=True)
 
     def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         """Convert the circle into a team, which can have several admins and more members."""
         needs = f"a second admin, a reader, a mailbox, or more than {MAX_MEMBERS} members,"
-        if env.store.pause.is_on:
+        if env.store.pause.is_active:
             raise conflict(f"{needs} must wait while sharing is paused", "review this computer's state first")
         if lacking(db, [env.keys.author], Ability.TEAM_LOG):
             raise conflict(
@@ -142,7 +142,7 @@ class RosterMembership:
         # Only the user decides to leave earlier programs behind.
         if lacking(db, circle.people | {add.person}, Ability.TEAM_LOG):
             return JoinState.FULL, None
-        if env.store.pause.is_on:
+        if env.store.pause.is_active:
             return JoinState.NOT_NOW, None
         return self.as_team(db, env).admit(db, env, add)
 
@@ -155,15 +155,15 @@ class RosterMembership:
             raise conflict(f"{self.circle.name} is your own team", "delete it, or name another admin first")
 
     def note_leaving(self, db: Connection, me: AuthorId) -> None:
-        choose_circle(db, self.circle.id, is_in=False)
-        GIVEN_UP.of(self.circle.id).put(db, self._seat(me))
+        set_circle_choice(db, self.circle.id, is_in=False)
+        LEFT_ROSTER_SEAT.of(self.circle.id).put(db, self._seat(me))
 
     def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
         circle = self.circle
         if me not in circle.members:
             return False
         # A later place on the roster is an offer to come back.
-        if (given_up := GIVEN_UP.of(circle.id).get(db)) is not None:
+        if (given_up := LEFT_ROSTER_SEAT.of(circle.id).get(db)) is not None:
             return given_up == self._seat(me)
         return not any(mark(me) in one.membership.left for one in rosters(db) if one.circle == circle.id)
 

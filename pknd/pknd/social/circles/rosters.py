@@ -30,8 +30,8 @@ from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles.departures import write_departure
 from pknd.social.trust.own_circles import TRUSTED, begin_epoch, sign_grants
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.social.circles import (
     add_epoch,
@@ -43,7 +43,7 @@ from pknd.storage.store.social.circles import (
     rosters,
 )
 from pknd.storage.store.social.people import claimed_names, device_block, opinions
-from pknd.storage.store.social.teams import roster_circles
+from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_CIRCLES = 256
 """Limit on stored circles. Above it, only trusted people can add the user to another circle."""
@@ -175,8 +175,8 @@ def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> li
 
     `audience` is the circle's id. Return the records to send.
     """
-    circle = roster_circles(db, env.keys.author).get(audience)
-    held = None if circle is None else get(db, circle.last.id)
+    circle = owned_roster_circles(db, env.keys.author).get(audience)
+    held = None if circle is None else get_record(db, circle.last.id)
     # Only the device that signed the list does this. Another device might have an outdated list.
     if circle is None or held is None or held.record.by != env.keys.device:
         return []
@@ -186,7 +186,7 @@ def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> li
 def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
     """Remove a person from all circles that the user alone manages, and return the records to send."""
     grants: list[Record] = []
-    for circle in roster_circles(db, env.keys.author).values():
+    for circle in owned_roster_circles(db, env.keys.author).values():
         if person in circle.members:
             grants += write_roster(db, env, circle.name, without(circle, [person]), begin=True)
     return grants
@@ -200,7 +200,7 @@ def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[Autho
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: without(circle, blocked)
-        for circle in roster_circles(db, me).values()
+        for circle in owned_roster_circles(db, me).values()
         if circle.is_forked or circle.members & blocked  # Forked: it has conflicting member lists.
     }
 
@@ -263,7 +263,7 @@ def take_rosters(
         has_room = circle.owner in welcome or len(circles) <= MAX_CIRCLES
         if circle.id not in known and not (me in circle.people and has_room):
             continue
-        if ingest(db, record, now=now).status not in (Status.ADDED, Status.KNOWN):
+        if ingest(db, record, now=now).status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
             continue
         is_last = roster.tag == circle.last.tag
         key = keys[roster.tag]

@@ -17,7 +17,7 @@ from pknd.social.trust.member_names import unused_name
 from pknd.social.trust.view import is_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import OFFERED_TEAM
-from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
+from pknd.storage.store.social.invitations import SavedInvitation, mark_joined, saved_invitations
 from pknd.storage.store.social.teams import known_circle
 
 
@@ -77,7 +77,7 @@ def admit_guest(
         note_request(db, circle, guest)
         return JoinState.NOT_NOW, None
     is_offer = saved in made_here[:1] and OFFERED_TEAM.of(audience).exists(db)
-    if is_offer and not note_joined(db, made_here[0].number, guest, name, env.now()):
+    if is_offer and not mark_joined(db, made_here[0].number, guest, name, env.now()):
         return JoinState.USED, None
     name = circle.names.get(guest) or unused_name(circle, name)
     return members.admit(db, env, Add(guest, name, role=role_by_link(circle, key, guest)))

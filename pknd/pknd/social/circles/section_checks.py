@@ -30,7 +30,7 @@ def check_new_section(
     # A deleted circle of this name has the same audience, and its items would come along.
     if circles_called(view.circles, view, name) or known_circle(db, named_circle(view.me, name)):
         raise conflict(f"{name!r} is or was the name of a team of yours", "choose another name")
-    if env.store.pause.is_on:
+    if env.store.pause.is_active:
         raise conflict(
             "a new section must wait while sharing is paused", "review this computer's state first"
         )

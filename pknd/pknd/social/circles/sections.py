@@ -15,7 +15,7 @@ from pknd.social.circles.team_upkeep import is_behind, may_act, note_compared
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.view import is_in
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.circles import choose_circle
+from pknd.storage.store.social.circles import set_circle_choice
 from pknd.storage.store.social.people import claimed_names
 from pknd.storage.store.social.teams import known_circle, teams
 
@@ -26,7 +26,7 @@ def write_section(
     """Create a section in which `people` have the same roles as in the team. Return the records to send."""
     me, names = env.keys.author, {**claimed_names(db), **team.names}
     audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
-    choose_circle(db, audience, is_in=True)
+    set_circle_choice(db, audience, is_in=True)
     note_compared(db, audience, env.now())
     # The seats know `followed_team_id`, so no member ever holds the section as a plain circle.
     return TeamWriter(db, env, audience).finish(

@@ -31,7 +31,7 @@ from pknd.social.circles.sections import repeat_removal
 from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import check_size, conflict, question, refuse, removal_rule
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circles import choose_circle, opt_into_circle, rostered_circles
+from pknd.storage.store.social.circles import opt_into_circle, rostered_circles, set_circle_choice
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.people import devices_of, holder_of_petname
@@ -240,7 +240,7 @@ class NamedCircles(SectionCommands, Participation):
         view = self._people.view
         circle, before = find_own_circle(view, ref), await self.circle(ref)
         await self.change_members(circle, lambda db, members: members.clear(db, self._env, view))
-        await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=False))
+        await self._env.store.write(lambda db: set_circle_choice(db, circle.id, is_in=False))
         await self._people.circles_changed(())
         return with_warnings(before, "its members get nothing new, and keep what they have")
 

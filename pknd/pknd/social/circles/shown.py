@@ -17,7 +17,7 @@ from pknd.social.circles.section_checks import waiting_words
 from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.places import count_in_circle
-from pknd.storage.store.social.peers import last_heard
+from pknd.storage.store.social.peers import last_heard_times
 
 
 def shown_circle(
@@ -70,7 +70,7 @@ def shown_circle(
 
 def with_presence(db: sqlite3.Connection, circle: Circle, online: frozenset[AuthorId]) -> Circle:
     """Add who is online, and when each of the others was last heard."""
-    heard = last_heard(db)
+    heard = last_heard_times(db)
 
     def present(member: CircleMember) -> CircleMember:
         person = parse_did_key(member.id)

@@ -26,8 +26,8 @@ from pknd.social.circles.team_upkeep import compared_at, is_recent, may_act
 from pknd.social.circles.team_writer import TeamWriter, stored_key, team_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import LEAVING
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle
+from pknd.storage.store.settings import LEFT_TEAM_SEATS
+from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.invitations import SavedInvitation
 
 _JUST_COMPARED_MS = 10 * 60_000
@@ -173,7 +173,7 @@ class TeamMembership:
         if key not in self.team.links:
             return None  # It is not in the team's log.
         state = self.team.link_state(key, env.now())
-        is_new = saved is not None and is_recent(db, saved.made, env.now())
+        is_new = saved is not None and is_recent(db, saved.created_at, env.now())
         if state is JoinState.ADMITTED and not (is_new or may_act(db, env, self.team)):
             return JoinState.NOT_NOW
         return state
@@ -211,21 +211,21 @@ class TeamMembership:
 
     def note_leaving(self, db: Connection, me: AuthorId) -> None:
         """Store the user's choice to leave this circle."""
-        choose_circle(db, self.team.id, is_in=False)
+        set_circle_choice(db, self.team.id, is_in=False)
         # The user gives up the seats that they know of. A later seat is an offer to come back.
         seats = " ".join(one.id.hex() for one, _ in self.team.log.all_seats(me))
-        LEAVING.of(self.team.id).put(db, seats)
+        LEFT_TEAM_SEATS.of(self.team.id).put(db, seats)
 
     def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
         """Tell whether the user has chosen to leave the circle, but still has to tell an admin."""
-        log, given_up = self.team.log, (LEAVING.of(self.team.id).get(db) or "").split()
+        log, given_up = self.team.log, (LEFT_TEAM_SEATS.of(self.team.id).get(db) or "").split()
         was_out = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
         return any(one.id.hex() in given_up or not was_out for one, _ in log.seats(me))
 
     def is_offered(self, db: Connection, me: AuthorId) -> bool:
         """Tell whether to list the circle among those that the user can join."""
         team = self.team
-        has_left = choices_of_circles(db).get(team.id) is False and self.is_leaving_due(db, me)
+        has_left = circle_choices(db).get(team.id) is False and self.is_leaving_due(db, me)
         return me in team.people and not (has_left and me in team.admins)
 
     def approvers(self) -> frozenset[AuthorId]:

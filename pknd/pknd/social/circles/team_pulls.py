@@ -29,15 +29,15 @@ from pknd.social.circles.team_upkeep import ABSENCE_MS, compared_at, is_behind, 
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.social.disputes import Refusal, forgotten_changes, note_refusal
+from pknd.storage.store.social.disputes import RemovalRefusal, forgotten_changes, save_removal_refusal
 from pknd.storage.store.social.teams import (
     add_changes,
     add_secret,
-    arrivals_of,
+    change_arrival_times,
     device_blocks,
     known_circle,
     secret_of,
-    team_from,
+    team_from_root,
     team_of,
 )
 
@@ -122,7 +122,7 @@ def take_pulled(
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
     # A peer with another root holds none of the ids that were named, and so begins with its first change.
     root = next((root_begun_by(one) for one in changes if one.seat is None), followed)
-    other = team_from(db, pulled.circle, root)
+    other = team_from_root(db, pulled.circle, root)
     held = ChangeLog(pulled.circle, root) if other is None else other.log
     basis = judged_by if judged_by is not None and judged_by.root == root else held
     judged = _judged(db, env, peer, basis, changes)
@@ -153,7 +153,9 @@ def take_pulled(
     # People whom this machine has never heard of could be invented in any number.
     for remover in {one.author for one in refused if held.all_seats(one.author)}:
         people = {one.act.person for one in refused if one.author == remover and isinstance(one.act, Remove)}
-        note_refusal(db, Refusal(pulled.circle, remover, frozenset(filter(held.seats, people)), now))
+        save_removal_refusal(
+            db, RemovalRefusal(pulled.circle, remover, frozenset(filter(held.seats, people)), now)
+        )
     return Outcome(bool(new) or (team and team.epochs) != (before and before.epochs), compared, bool(refused))
 
 
@@ -164,7 +166,7 @@ def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tupl
     conflicting removals. `people` then has all members, since they may have seen only one of the removals.
     It also has those whom the user recently added while being removed, who may wrongly think they are in.
     """
-    me, log, now, arrivals = env.keys.author, team.log, env.now(), arrivals_of(db, team.id)
+    me, log, now, arrivals = env.keys.author, team.log, env.now(), change_arrival_times(db, team.id)
     guests = {
         person
         for person in team.voided
@@ -183,7 +185,7 @@ def _judged(
         forgotten = forgotten_changes(db)
         return Judgement(held.extended(one for one in changes if one.id not in forgotten))
     is_known = bool(held.seats(peer.author)) or is_witness(
-        held, peer.author, arrivals_of(db, held.circle), env.now()
+        held, peer.author, change_arrival_times(db, held.circle), env.now()
     )
     return judge_changes(held, changes, peer.author, peer.device, is_witness=is_known)
 
@@ -194,7 +196,10 @@ def is_informed(db: sqlite3.Connection, env: Environment, team: Team, peer: Auth
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.
     if is_behind(db, env, team) and peer not in team.admins:
         # An own change that came back after a restore has arrived later than it was made.
-        since, arrivals = max(compared_at(db, team.id), env.now() - ABSENCE_MS), arrivals_of(db, team.id)
+        since, arrivals = (
+            max(compared_at(db, team.id), env.now() - ABSENCE_MS),
+            change_arrival_times(db, team.id),
+        )
         seats = [
             one
             for one in seats

@@ -13,9 +13,9 @@ from pknd.social.circles.team_writer import TeamWriter, losses, team_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.settings import COMPARED, LOST_DEVICE
+from pknd.storage.store.settings import FULLY_SYNCED_AT, LOST_DEVICE
 from pknd.storage.store.social.people import devices_of
-from pknd.storage.store.social.teams import arrivals_of, team_of
+from pknd.storage.store.social.teams import change_arrival_times, team_of
 
 ABSENCE_MS = 7 * 24 * 3_600_000
 """Time without a sync after which this machine assumes that it has missed changes."""
@@ -23,11 +23,11 @@ ABSENCE_MS = 7 * 24 * 3_600_000
 
 def compared_at(db: sqlite3.Connection, circle: str) -> int:
     """Read when a circle's member list was last fully synced with a member, in ms since 1970."""
-    return COMPARED.of(circle).get(db) or 0
+    return FULLY_SYNCED_AT.of(circle).get(db) or 0
 
 
 def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
-    COMPARED.of(circle).put(db, now)
+    FULLY_SYNCED_AT.of(circle).put(db, now)
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
@@ -54,7 +54,7 @@ def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
     is_out = (
         env.keys.author not in team.people or removed_at(db, env.keys.author, env.keys.device) is not None
     )
-    return not (is_out or env.store.pause.is_on or is_behind(db, env, team))
+    return not (is_out or env.store.pause.is_active or is_behind(db, env, team))
 
 
 def note_loss(
@@ -76,7 +76,7 @@ def intruders(
     `now` is when the device was removed, and replaces either limit that is None. An arrival after `now`
     counts only if `time` equals `received` and this machine already had the team then.
     """
-    arrivals = arrivals_of(db, team.id)
+    arrivals = change_arrival_times(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
     last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
     # Only changes between the device's loss and its removal count.

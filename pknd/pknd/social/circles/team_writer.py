@@ -30,7 +30,7 @@ from pknd.base.errors import DomainError
 from pknd.social.circles.departures import write_departure
 from pknd.social.circles.legacy.team_rosters import repeat_in_rosters, rosters_due, unlisted_epochs
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.removed_devices import removal_notices, removed_at
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import claimed_names, device_block
@@ -138,7 +138,9 @@ def stored_key(db: sqlite3.Connection, tag: bytes | None) -> EpochKey | None:
 def losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     """List the devices that a team's members have removed from their identities, such as lost laptops."""
     return [
-        Lost(decoded(block)) for block in removal_notices(db, team.people) if len(block) <= RETRACTION_BYTES
+        Lost(decode_stored(block))
+        for block in removal_notices(db, team.people)
+        if len(block) <= RETRACTION_BYTES
     ]
 
 

@@ -25,15 +25,15 @@ from pknd.social.circles.section_checks import waiting_alerts
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import missing_texts
-from pknd.storage.store.records.deliveries import Stage, waiting_for
-from pknd.storage.store.records.floors import floors
+from pknd.storage.store.records.deliveries import DeliveryStage, pending_deliveries
+from pknd.storage.store.records.floors import all_floors
 from pknd.storage.store.records.former_members import (
     DELETING_KINDS,
-    is_held_item,
-    is_noted_reader,
-    withheld_of,
+    has_reader_role,
+    is_stored_item,
+    withheld_records,
 )
-from pknd.storage.store.records.lookup import get, get_row
+from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.settings import UNREAD_WORK
 
 MAX_LISTED_ENTRIES = 20
@@ -51,18 +51,18 @@ def circle_work(
     lost: list[int] = []
     for file in kept_files(db, view, [circle], now=now) if copies else ():
         one = file.content
-        unstated = ({one.author} & file.members) | ({view.me} if one.is_here else set())
+        unstated = ({one.author} & file.members) | ({view.me} if one.is_stored else set())
         machines = len(file.copies) + len(unstated.difference(member for member, _ in file.copies))
         if one.is_head and machines < 2:
             (single if machines else lost).append(one.row)
-    waiting = waiting_for(db, [circle]) if copies else []
-    own = [one.row for one in waiting if one.is_writing and one.stage == Stage.LOCAL]
+    waiting = pending_deliveries(db, [circle]) if copies else []
+    own = [one.row for one in waiting if one.is_content and one.stage == DeliveryStage.LOCAL]
     single = list(dict.fromkeys([*single, *reversed(own)]))
     withheld, unread = _withheld(db, view, circle), unread_work(db, view, circle)
     late = [*(_contribution(db, view, one) for one in withheld[:MAX_LISTED_ENTRIES]), *unread]
 
     def named(rows: list[int]) -> tuple[Contribution, ...]:
-        found = (get_row(db, row) for row in rows[:MAX_LISTED_ENTRIES])
+        found = (get_by_rowid(db, row) for row in rows[:MAX_LISTED_ENTRIES])
         return tuple(_contribution(db, view, held.record) for held in found if held is not None)
 
     return CircleWork(
@@ -131,7 +131,7 @@ def _seat_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Ale
 
 
 def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
-    return sorted(floors(db).keys() & view.writers & (view.members(circle) | view.former_members(circle)))
+    return sorted(all_floors(db).keys() & view.writers & (view.members(circle) | view.former_members(circle)))
 
 
 def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
@@ -145,8 +145,8 @@ def unread_work(
     found, people = {}, view.former_members(circle) - view.blocked
     lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
     for audience, sealed, author, kind, item, title in chain(*lists):
-        if audience == circle and author in people and kind in _WRITTEN_KINDS and not get(db, sealed):
-            about = get(db, item)
+        if audience == circle and author in people and kind in _WRITTEN_KINDS and not get_record(db, sealed):
+            about = get_record(db, item)
             called = _contribution(db, view, about.record).title if about else title
             found[sealed] = Contribution(cid_text(item), kind, called, did_key(author), *view.name(author))
     return list(found.values())
@@ -160,7 +160,9 @@ def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[Author
     authors = db.execute(
         "SELECT DISTINCT author FROM record INDEXED BY record_without_effect WHERE NOT understood"
     )
-    records = (held.record for (one,) in authors.fetchall() if one in people for held in withheld_of(db, one))
+    records = (
+        held.record for (one,) in authors.fetchall() if one in people for held in withheld_records(db, one)
+    )
     written = (one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS)
     # No admin can accept the others.
     found = [one for one in written if not (lacks_right(db, one) or _retracts_remark(db, circle, one))]
@@ -172,15 +174,15 @@ def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> boo
 
     Such a deletion needs no admin's approval.
     """
-    is_by_reader = record.kind == "retraction" and is_noted_reader(db, circle, record.author)
-    return is_by_reader and not is_held_item(db, record.item)
+    is_by_reader = record.kind == "retraction" and has_reader_role(db, circle, record.author)
+    return is_by_reader and not is_stored_item(db, record.item)
 
 
 def _contribution(db: sqlite3.Connection, view: PeopleView, record: Record) -> Contribution:
     about = (
         None
         if isinstance(record.body, Item | Comment) and not is_recognised_part(record)
-        else get(db, record.item_id)
+        else get_record(db, record.item_id)
     )
     body = (record if about is None else about.record).body
     title = body.title if isinstance(body, Item) else body.text if isinstance(body, Comment) else ""

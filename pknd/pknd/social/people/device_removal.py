@@ -27,12 +27,12 @@ from pknd.social.people.removal_plan import Cutoff, RemovalPlan, cutoff_of, plan
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
-from pknd.storage.keys.author_key import author_key
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.removed_devices import remaining_ids, removed_at
-from pknd.storage.store.records.void_records import delete_void
-from pknd.storage.store.social.circles import circles_not_back, rosters
-from pknd.storage.store.social.recovery import forget_states, put_back_state, recovery_progress
+from pknd.storage.keys.author_key import load_author_key
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.removed_devices import ids_listed_as_valid, removed_at
+from pknd.storage.store.records.void_records import delete_void_records
+from pknd.storage.store.social.circles import rosters, unrecovered_circles
+from pknd.storage.store.social.recovery import forget_void_states, recovery_progress, restore_state
 from pknd.storage.store.social.teams import (
     teams,
 )
@@ -89,7 +89,7 @@ class DeviceRemoval:
         if request.dry_run:
             plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
         else:
-            key = await asyncio.to_thread(author_key, env.home / "keys", env.keys.author, request.words)
+            key = await asyncio.to_thread(load_author_key, env.home / "keys", env.keys.author, request.words)
             plan, written = await env.store.write(lambda db: self._remove(db, key, device, cutoff))
             log.event("people.device_removed", device=found.id[:16], kept=plan.kept.count)
             await self._people.circles_changed(written)
@@ -141,7 +141,7 @@ class DeviceRemoval:
     async def _check_caught_up(self, found: OwnDevice) -> None:
         """Friends delete the records that this machine cannot list."""
         view = self._people.view
-        if missing := await self._env.store.read(lambda db: circles_not_back(db, view.me)):
+        if missing := await self._env.store.read(lambda db: unrecovered_circles(db, view.me)):
             names = ", ".join(audience_label(view, circle) for circle in missing)
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -162,24 +162,24 @@ class DeviceRemoval:
         env, me, now = self._env, self._env.keys.author, self._env.now()
         plan, before = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
         added, openers = _intruders(db, plan.void), [env.keys.device_key, key]
-        forget_states(db, me, openers, plan.void)
+        forget_void_states(db, me, openers, plan.void)
         note_loss(db, device, cutoff.time, cutoff.received, now)
         records = []
         if before is None or plan.remaining:
             # A peer may get this removal before an earlier one, and deletes what it does not list.
-            listed = plan.remaining | remaining_ids(db, me, device)
+            listed = plan.remaining | ids_listed_as_valid(db, me, device)
             # The time tells the parts of one removal from those of another.
             records = removal_records(key, device, listed, time=max(now, (before or 0) + 1))
         for record in records:
-            if (outcome := ingest(db, record, now=now)).status is not Status.ADDED:
+            if (outcome := ingest(db, record, now=now)).status is not IngestStatus.ADDED:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     f"the store refused the removal: {outcome.reason}",
                     "check this computer's clock",
                 )
         # Ingesting deletes nothing in a home that once had this key.
-        delete_void(db, me, device)
-        put_back_state(db, me, openers, now=now)
+        delete_void_records(db, me, device)
+        restore_state(db, me, openers, now=now)
         return plan, records + renew_circles(db, env, added)
 
 

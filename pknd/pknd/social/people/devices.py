@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.social.device_names import device_names, name_device
+from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.peers import get_peer
 
 NAME_CHARS = 64
@@ -74,7 +74,7 @@ class Devices:
                 raise DomainError(
                     ErrorCode.CONFLICT, f"another device is called {name!r}", "choose another name"
                 )
-            name_device(db, DeviceId(bytes.fromhex(found.id)), name)
+            set_device_name(db, DeviceId(bytes.fromhex(found.id)), name)
             return replace(found, name=name)
 
         return await self._env.store.write(work)
@@ -130,7 +130,7 @@ def name_if_unnamed(db: sqlite3.Connection, device: DeviceId, wished: str | None
         name = wished if wished is not None and is_device_name(wished) else host_name()
         taken = {one.casefold() for one in names.values()}
         choices = chain([name], (f"{name[: NAME_CHARS - 4]}-{number}" for number in count(2)))
-        name_device(db, device, next(one for one in choices if one.casefold() not in taken))
+        set_device_name(db, device, next(one for one in choices if one.casefold() not in taken))
 
 
 def is_device_name(name: str) -> bool:

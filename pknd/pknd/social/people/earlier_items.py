@@ -9,8 +9,8 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.news.arrivals import note_arrivals
-from pknd.storage.store.records.lookup import Filter, filter_clauses, listed
+from pknd.storage.store.news.arrivals import queue_arrivals
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, list_items
 
 TOLD_AT_FIRST = 5
 """Items; `pkn news` prints a line for each of so many by one person."""
@@ -19,14 +19,14 @@ _TITLES = 5
 
 def readable(db: sqlite3.Connection, view: PeopleView, *, now: int) -> Readable:
     """Count the items by kind, and name the newest; `now` in ms."""
-    wanted = Filter(author=view.me, audience=TRUSTED, now=now)
+    wanted = ItemFilter(author=view.me, audience=TRUSTED, now=now)
     clause, values = filter_clauses(wanted)
     rows = db.execute(
         f"SELECT kind, count(*), min(time) FROM record WHERE {clause} GROUP BY kind"  # noqa: S608
         " ORDER BY count(*) DESC, kind",
         values,
     ).fetchall()
-    bodies = [held.record.body for held in listed(db, wanted, limit=_TITLES)]
+    bodies = [held.record.body for held in list_items(db, wanted, limit=_TITLES)]
     return Readable(
         items=sum(count for _, count, _ in rows),
         kinds={str(kind): count for kind, count, _ in rows},
@@ -47,5 +47,5 @@ def tell_newest(db: sqlite3.Connection, author: AuthorId, *, after: int, now: in
 
     Items from before `after` were news already, while the person was trusted.
     """
-    found = listed(db, Filter(author=author, since=after or None, now=now), limit=TOLD_AT_FIRST)
-    note_arrivals(db, [held.rowid for held in reversed(found)])
+    found = list_items(db, ItemFilter(author=author, since=after or None, now=now), limit=TOLD_AT_FIRST)
+    queue_arrivals(db, [held.rowid for held in reversed(found)])

@@ -11,13 +11,13 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Profile, Record
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
-from pknd.storage.keys.device_record import keep_device_record, kept_device_record
+from pknd.storage.keys.device_record import read_device_record, save_device_record
 from pknd.storage.keys.secrets import is_recovering
-from pknd.storage.store.pause import RECOVERY, Rollback, note_rollback
+from pknd.storage.store.pause import RECOVERY, Rollback, save_rollback
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import current
-from pknd.storage.store.settings import LEADS_BY_DEFAULT, NAMED_IN_PAGE, OWN_STATE
-from pknd.storage.store.social.people import device_block, device_record
+from pknd.storage.store.records.lookup import current_record
+from pknd.storage.store.settings import LEADS_BY_DEFAULT, OWN_STATE, STARTED_WITHOUT_NAME
+from pknd.storage.store.social.people import device_block, device_record_id
 from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
 
@@ -32,11 +32,11 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
     """
     written: list[Record] = []
     keys, now, folder = env.keys, env.now(), env.home / "keys"
-    if device_record(db, keys.device) is None:
-        record = kept_device_record(folder, keys.author, keys.device)
+    if device_record_id(db, keys.device) is None:
+        record = read_device_record(folder, keys.author, keys.device)
         if record is not None or is_recovering(folder):
             begin_recovery(db, now)
-            note_rollback(db, Rollback(RECOVERY, time=now))
+            save_rollback(db, Rollback(RECOVERY, time=now))
         else:
             # An earlier identity may have been promised that its friends stay unknown to each other.
             LEADS_BY_DEFAULT.put(db, b"")
@@ -46,10 +46,10 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # They are older than this database, which was made anew from parts of another one.
         begin_recovery(db, now)
-    held = current(db, keys.author, "profile")
+    held = current_record(db, keys.author, "profile")
     known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
     if name is None and known is None and recovery_progress(db) is None:
-        NAMED_IN_PAGE.put(db, True)
+        STARTED_WITHOUT_NAME.put(db, True)
     if name is not None and name != known:
         description = held.record.body.description if held and isinstance(held.record.body, Profile) else ""
         record = sign_record(
@@ -65,7 +65,7 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
     # Last: after a refused start this file would look like the rest of a lost database.
     block = device_block(db, keys.device)
     if block is not None and folder.is_dir():
-        keep_device_record(folder, block)
+        save_device_record(folder, block)
     return written
 
 

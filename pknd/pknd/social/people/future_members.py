@@ -22,12 +22,19 @@ from pknd.social.circles.rosters import without, write_roster
 from pknd.social.people.future_records import CopyWriter, NotRepeated
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, get, held_of_row, time_of
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    StoredRecord,
+    decode_stored,
+    get_record,
+    stored_from_row,
+    time_of,
+)
 from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.settings import CORRECTED, OWN_STATE
+from pknd.storage.store.settings import OWN_STATE, ROSTER_CORRECTED_AT
 from pknd.storage.store.social.circles import epoch_of, rosters
-from pknd.storage.store.social.people import device_record
-from pknd.storage.store.social.teams import roster_circles
+from pknd.storage.store.social.people import device_record_id
+from pknd.storage.store.social.teams import owned_roster_circles
 
 _KINDS = ("profile", "vouch", "grant", DEPARTURE, "relayed", "copies", "recovery")
 # A roster of another own device would outrank this one's copies.
@@ -46,7 +53,7 @@ def future_kinds(db: sqlite3.Connection, env: Environment, now: int) -> list[str
 
 
 def has_joined_after(db: sqlite3.Connection, device: DeviceId, time: int) -> bool:
-    joined = device_record(db, device)
+    joined = device_record_id(db, device)
     return joined is not None and (time_of(db, joined) or 0) > time
 
 
@@ -61,7 +68,7 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
         OWN_STATE.put(db, b"")  # Their writer replaces them.
         return []
     latest = now + REFUSED_AHEAD_MS
-    originals = list(map(held_of_row, db.execute(_FUTURE, (kind, keys.author, latest, keys.device))))
+    originals = list(map(stored_from_row, db.execute(_FUTURE, (kind, keys.author, latest, keys.device))))
     own = {roster.id: roster for roster in rosters(db) if roster.owner == keys.author and kind == "grant"}
     kept = [roster for roster in own.values() if roster.time <= latest]
     writer, copies = CopyWriter(db, env), dict[Cid, Cid]()
@@ -69,7 +76,7 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
     for held in originals:
         old, extra = held.record, dict(held.record.extra)
         if (roster := own.get(old.id)) is not None:
-            corrected = CORRECTED.of(roster.circle)
+            corrected = ROSTER_CORRECTED_AT.of(roster.circle)
             corrected.put(db, max(old.time, corrected.get(db) or 0))
             extra[ROSTER_FIELD] = _resealed(
                 db, env, roster, dates.of_members(roster, _last_before(db, held, roster, kept))
@@ -81,7 +88,7 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
             replace(old, extra=extra, replaces=replaces), held, dates.of(old.time)
         ).id
     remove_records(db, [held.rowid for held in originals])
-    for circle in roster_circles(db, keys.author).values():
+    for circle in owned_roster_circles(db, keys.author).values():
         first = next((held for held in originals if held.scope in circle.epochs), None) if own else None
         if first and (out := _failed_removals(db, circle, first.rowid)):
             writer.written += write_roster(db, env, circle.name, without(circle, out), begin=True)
@@ -116,7 +123,7 @@ class _Dates:
 
 def _last_before(db: sqlite3.Connection, held: StoredRecord, roster: Roster, kept: Sequence[Roster]) -> int:
     """Find the time of the circle's last rightly dated roster that was stored before this one."""
-    grants = (get(db, other.id) for other in reversed(kept) if other.circle == roster.circle)
+    grants = (get_record(db, other.id) for other in reversed(kept) if other.circle == roster.circle)
     return next((grant.record.time for grant in grants if grant and grant.rowid < held.rowid), 0)
 
 
@@ -147,5 +154,5 @@ def _failed_removals(db: sqlite3.Connection, circle: NamedCircle, after_row: int
         " ORDER BY rowid",
         (DEPARTURE, circle.owner, circle.id, after_row),
     )
-    last_keys = {decoded(block).extra.get("person"): tag for tag, block in rows}
+    last_keys = {decode_stored(block).extra.get("person"): tag for tag, block in rows}
     return circle.members & {person for person, tag in last_keys.items() if tag not in circle.epochs}

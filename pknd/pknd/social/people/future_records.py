@@ -37,8 +37,14 @@ from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import COLUMNS, CORRECTION_MS, StoredRecord, get, held_of_row
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import (
+    CLOCK_CORRECTION_MS,
+    COLUMNS,
+    StoredRecord,
+    get_record,
+    stored_from_row,
+)
 from pknd.storage.store.records.refusals import CORRECTED_KINDS
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
@@ -72,7 +78,7 @@ def replaced_rows(db: sqlite3.Connection, now: int) -> list[int]:
         " CROSS JOIN replaced ON old = record.id CROSS JOIN record AS copy ON copy.rowid = replaced.record"
         " WHERE record.time > ? AND copy.author = record.author AND copy.kind = record.kind"
         " AND copy.understood AND (copy.kind IN ('profile', 'vouch', 'recovery')"
-        f"  OR copy.kind IN {CORRECTED_KINDS} AND copy.time < record.time - {CORRECTION_MS})",
+        f"  OR copy.kind IN {CORRECTED_KINDS} AND copy.time < record.time - {CLOCK_CORRECTION_MS})",
         (now + REFUSED_AHEAD_MS,),
     )
     return [rowid for (rowid,) in rows]
@@ -91,7 +97,7 @@ def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[R
     writer, latest = CopyWriter(db, env), env.now() + REFUSED_AHEAD_MS
     copies: dict[Cid, Cid] = {}
     originals: list[StoredRecord] = []
-    for held in map(held_of_row, rows.fetchall()):
+    for held in map(stored_from_row, rows.fetchall()):
         old = held.record
         if old.by == env.keys.device and (old.time > latest or _follows(old, copies)):
             copies[old.id] = writer.write(_repeated(old, copies), held).id
@@ -108,7 +114,7 @@ def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[R
             # Its edits and the copies on other machines go too, or the remark would stand twice.
             retraction = replace(old, kind="retraction", body=Retraction(), item=old.id, dated=None, extra={})
             writer.write(retraction, held)
-        elif get(db, old.id) is not None:
+        elif get_record(db, old.id) is not None:
             remove_records(db, [held.rowid])
             if isinstance(old.body, Retraction):
                 undo_retraction(db, old)
@@ -156,7 +162,7 @@ class CopyWriter:
         ]
         wires, inner = ([record], None) if record.audience is None else (sealed, record)
         for one in wires:
-            if ingest(self._db, one, now=env.now(), inner=inner).status is Status.ADDED:
+            if ingest(self._db, one, now=env.now(), inner=inner).status is IngestStatus.ADDED:
                 self.written.append(one)
         if not self._db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (record.id,)).fetchone():
             raise NotRepeated

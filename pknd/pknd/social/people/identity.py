@@ -17,9 +17,9 @@ from pknd.base.errors import DomainError
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import read_author_seed, remove_author_secret
-from pknd.storage.keys.words import are_words_unseen, fingerprint, note_words_shown, recovery_words
-from pknd.storage.store.records.lookup import current
-from pknd.storage.store.settings import NAMED_IN_PAGE
+from pknd.storage.keys.words import are_words_unseen, fingerprint, mark_words_shown, recovery_words
+from pknd.storage.store.records.lookup import current_record
+from pknd.storage.store.settings import STARTED_WITHOUT_NAME
 
 
 class RecordWriter(Protocol):
@@ -60,7 +60,7 @@ class Identity:
         """Tell whether the page has to ask for a name. A recovered home gets its name from friends."""
         if self._people.view.names.get(self._env.keys.author):
             return False
-        return await self._env.store.read(NAMED_IN_PAGE.get) is not None
+        return await self._env.store.read(STARTED_WITHOUT_NAME.get) is not None
 
     async def secret_on_disk(self) -> bool:
         return await asyncio.to_thread(read_author_seed, self._folder) is not None
@@ -68,7 +68,7 @@ class Identity:
     async def rename(self, name: str) -> None:
         """Publish a profile with another name; nothing is written if the name is the same."""
         me = self._env.keys.author
-        held = await self._env.store.read(lambda db: current(db, me, "profile"))
+        held = await self._env.store.read(lambda db: current_record(db, me, "profile"))
         known = held.record.body if held is not None else None
         description = known.description if isinstance(known, Profile) else ""
         if isinstance(known, Profile) and known.name == name:
@@ -82,7 +82,7 @@ class Identity:
             raise _removed()
         # A full disk must not withhold the words. It only leaves the reminder on.
         with suppress(OSError):
-            await asyncio.to_thread(note_words_shown, self._env.home)
+            await asyncio.to_thread(mark_words_shown, self._env.home)
         return recovery_words(seed)
 
     async def words_unseen(self) -> bool:

@@ -14,7 +14,7 @@ from pknd.social.people.recovery_writer import WAIT_FOR_FRIENDS_MS
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import end_recovery, is_recovering
-from pknd.storage.store.social.recovery import note_unknown_record, put_back_state, recovery_progress
+from pknd.storage.store.social.recovery import mark_rollback_detected, recovery_progress, restore_state
 
 NEWER_MAY_COME_MS = 24 * 3_600_000
 """Friends who were offline may hold a newer state than the one that came first. Only the author's secret
@@ -45,8 +45,8 @@ class Recovery:
         async with self._lock:
             unknown = max((record.time for record in own if record.by == keys.device), default=None)
             if unknown is not None:
-                await self._env.store.pause.own_record_returned(unknown, now=self._env.now())
-                await self._env.store.write(lambda db: note_unknown_record(db, unknown))
+                await self._env.store.pause.on_unknown_own_record(unknown, now=self._env.now())
+                await self._env.store.write(lambda db: mark_rollback_detected(db, unknown))
             changed = await self._return()
             if changed:
                 await self._people.refresh()
@@ -56,7 +56,11 @@ class Recovery:
     async def end_when_due(self) -> None:
         """Delete the author's secret from the disk a day after the last state came back."""
         back = await self._env.store.read(recovery_progress)
-        is_due = back is not None and back.applied and self._env.now() >= back.came_back + NEWER_MAY_COME_MS
+        is_due = (
+            back is not None
+            and back.applied_state_time
+            and self._env.now() >= back.restored_at + NEWER_MAY_COME_MS
+        )
         if is_due and is_recovering(self._folder):
             await asyncio.to_thread(end_recovery, self._folder)
 
@@ -65,15 +69,15 @@ class Recovery:
         back, now = await self._env.store.read(recovery_progress), self._env.now()
         if back is None:
             return None
-        if not back.applied:
+        if not back.applied_state_time:
             return Recovered() if now < back.began + WAIT_FOR_FRIENDS_MS else None
-        until = back.came_back + NEWER_MAY_COME_MS
-        return Recovered(back.applied, until) if now < until else None
+        until = back.restored_at + NEWER_MAY_COME_MS
+        return Recovered(back.applied_state_time, until) if now < until else None
 
     async def _return(self) -> bool:
         env = self._env
         keys = [key for key in (env.keys.device_key, env.keys.author_key) if key is not None]
-        changed = await env.store.write(lambda db: put_back_state(db, env.keys.author, keys, now=env.now()))
+        changed = await env.store.write(lambda db: restore_state(db, env.keys.author, keys, now=env.now()))
         if changed:
             log.event("people.returned")
         return changed

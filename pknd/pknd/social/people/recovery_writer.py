@@ -27,8 +27,8 @@ from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import (
     current_recovery_records,
-    own_series,
     own_state,
+    plan_recovery_series,
     recovery_progress,
 )
 
@@ -90,7 +90,7 @@ class RecoveryWriter:
         """Return the seconds until the state is due; None if it need not be written."""
         me, now = self._env.keys.author, self._env.now()
         back = recovery_progress(db)
-        if back is not None and not back.applied and now < back.began + WAIT_FOR_FRIENDS_MS:
+        if back is not None and not back.applied_state_time and now < back.began + WAIT_FOR_FRIENDS_MS:
             return None
         if is_written(db, me) and not without_change:
             return None
@@ -108,7 +108,7 @@ class RecoveryWriter:
         """Write the state, and retract earlier series that are no longer needed."""
         env, me = self._env, self._env.keys.author
         state = own_state(db, me)
-        series, old = own_series(db, me)
+        series, old = plan_recovery_series(db, me)
         records = recovery_records(
             state,
             author=me,

@@ -21,8 +21,8 @@ from pkn_protocol.records.model import (
 )
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.keys.secrets import Keys
-from pknd.storage.store.records.removed_devices import remaining_ids
-from pknd.storage.store.social.own_settings import held_settings
+from pknd.storage.store.records.removed_devices import ids_listed_as_valid
+from pknd.storage.store.social.own_settings import stored_settings
 
 _SHOWN_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
 _MAX_SHOWN_RECORDS = 20
@@ -80,7 +80,7 @@ def cutoff_of(request: RemoveDeviceRequest, *, added: int) -> Cutoff:
 
 def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
     """Sort the held records of a device into those that stay valid and those that do not."""
-    plan, listed = RemovalPlan(cutoff), remaining_ids(db, keys.author, device)
+    plan, listed = RemovalPlan(cutoff), ids_listed_as_valid(db, keys.author, device)
     lacking = set(
         db.execute(
             "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
@@ -113,7 +113,7 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
     ):
         if retraction in plan.void and cutoff.keeps(time, received):
             plan.remaining.add(cid)
-    for setting, _, received in held_settings(db).values():
+    for setting, _, received in stored_settings(db).values():
         if setting.record.by == device and cutoff.keeps(setting.record.time, received or 0):
             plan.remaining.add(setting.record.id)
     plan.remaining -= listed

@@ -39,22 +39,26 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import scope_of
-from pknd.storage.store.records.places import notes_by_author
-from pknd.storage.store.records.relayed import name_passed_on
+from pknd.storage.store.records.places import count_notes_by_author
+from pknd.storage.store.records.relayed import relayed_name_of
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.records.versions import set_near
-from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
-from pknd.storage.store.social.circle_members import Change, note_changes, unnoted_changes
+from pknd.storage.store.records.versions import set_near_authors
+from pknd.storage.store.social.acquaintances import acquaintances, remember_acquaintances
+from pknd.storage.store.social.circle_members import (
+    MembershipChange,
+    find_member_changes,
+    save_member_changes,
+)
 from pknd.storage.store.social.circles import epoch_of, epochs_of
-from pknd.storage.store.social.leads import hide_leads, hiding_due
-from pknd.storage.store.social.peers import last_heard
+from pknd.storage.store.social.leads import plan_lead_hiding, update_hidden_leads
+from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import (
-    choose_petname,
     current_vouch,
     devices_of,
     forget_opinion,
     holder_of_petname,
     listed_authors,
+    mark_petname_chosen,
     set_opinion,
     withdraw_opinion,
 )
@@ -77,7 +81,7 @@ class People:
         self.online: Callable[[], frozenset[AuthorId]] = frozenset
         self._reading = asyncio.Lock()
         """Keeps an older view from replacing a newer one."""
-        self.changed = Listeners[[]](lambda: env.store.changes.tell(Topic.PEOPLE))
+        self.changed = Listeners[[]](lambda: env.store.changes.notify(Topic.PEOPLE))
         """Reactions that must be done before a change of trust, names or circles is confirmed."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
@@ -88,7 +92,7 @@ class People:
     @property
     def give_leads(self) -> bool | None:
         """The setting of that name. It is off during a pause, when the partners may be out of date."""
-        return False if self._env.store.pause.is_on else self._give_leads()
+        return False if self._env.store.pause.is_active else self._give_leads()
 
     async def refresh(self) -> None:
         """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
@@ -120,17 +124,17 @@ class People:
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
         await self._note_members()
-        self._env.store.changes.tell(Topic.PEOPLE)
+        self._env.store.changes.notify(Topic.PEOPLE)
         if view.near != before:
             # Whose versions of others' pages count has changed with it.
-            await self._env.store.write(lambda db: set_near(db, view.near))
+            await self._env.store.write(lambda db: set_near_authors(db, view.near))
 
     async def _hide_leads(self, view: PeopleView) -> PeopleView:
         """Mark new leads in the store before sync wants them, so that their records are never listed."""
         store, known = self._env.store, view.known | view.blocked
-        if any(await store.read(lambda db: hiding_due(db, view.leads, known))):
+        if any(await store.read(lambda db: plan_lead_hiding(db, view.leads, known))):
             try:
-                await store.write(lambda db: hide_leads(db, view.leads, known))
+                await store.write(lambda db: update_hidden_leads(db, view.leads, known))
             except DiskFull:
                 # New leads wait for a later refresh.
                 lists = {
@@ -144,19 +148,19 @@ class People:
     async def _note_members(self) -> None:
         """Note for the news who has joined or left a circle."""
 
-        def changes(db: sqlite3.Connection) -> list[Change]:
-            return unnoted_changes(db, self.view.me, self.view.circles.values(), self._env.now())
+        def changes(db: sqlite3.Connection) -> list[MembershipChange]:
+            return find_member_changes(db, self.view.me, self.view.circles.values(), self._env.now())
 
         if await self._env.store.read(changes):
             # Without room they are noted by a later refresh.
             with suppress(DiskFull):
-                await self._env.store.write(lambda db: note_changes(db, changes(db)))
+                await self._env.store.write(lambda db: save_member_changes(db, changes(db)))
 
     async def people(self, *, counted: bool = True) -> PeopleShape:
         view, online = self.view, self.online()
 
         def work(db: sqlite3.Connection) -> PeopleShape:
-            counts, seen = notes_by_author(db) if counted else {}, last_heard(db)
+            counts, seen = count_notes_by_author(db) if counted else {}, last_heard_times(db)
             everybody = {*listed_authors(db), view.me}
             places = {**dict.fromkeys(view.companions, 1.5), **view.distances}
             ordered = sorted(everybody, key=lambda a: (places.get(a, 9), view.name(a)[0], a))
@@ -210,7 +214,7 @@ class People:
             ended = trust_ended(db, author)
             set_opinion(db, author, Trust.TRUSTED, kept, self._env.now())
             if name is not None:
-                choose_petname(db, author, name)
+                mark_petname_chosen(db, author, name)
             if in_transaction is not None:
                 in_transaction(db)
             return ended
@@ -238,7 +242,7 @@ class People:
             )
 
         def work(db: sqlite3.Connection) -> None:
-            note_acquaintances(db, acquaintances(db, self.view.me))
+            remember_acquaintances(db, acquaintances(db, self.view.me))
             withdraw_opinion(db, author, self._env.now())
             members_changed(db, self._env)
 
@@ -255,7 +259,7 @@ class People:
 
         def work(db: sqlite3.Connection) -> None:
             # The members of their circles stay acquaintances.
-            note_acquaintances(db, acquaintances(db, self.view.me))
+            remember_acquaintances(db, acquaintances(db, self.view.me))
             set_opinion(db, author, Trust.BLOCKED, petname, self._env.now())
             members_changed(db, self._env)
             # Other members would go on giving them what the user writes there.
@@ -330,12 +334,12 @@ class People:
 
     def may_get_key(self, circle: str, reader: AuthorId) -> bool:
         """Tell whether a reader gets a circle's key now. The readers of an earlier state wait."""
-        return reader == self.view.me or not self._env.store.pause.holds(_key_for(circle, reader))
+        return reader == self.view.me or not self._env.store.pause.is_blocked(_key_for(circle, reader))
 
     async def release_keys(self, records: Sequence[Record]) -> None:
         """Let the present readers of records have their keys during a pause: the user wrote for them."""
         store, tags = self._env.store, set(map(scope_of, records))
-        if not store.pause.is_on:
+        if not store.pause.is_active:
             return
         circles = await store.read(lambda db: {one.circle for tag in tags if (one := epoch_of(db, tag))})
         await self.release_circles(circles)
@@ -360,7 +364,9 @@ class People:
     async def _shown(self, author: AuthorId) -> Person:
         view, online = self.view, self.online()
         return await self._env.store.read(
-            lambda db: _person(db, author, view, online, notes_by_author(db).get(author, 0), last_heard(db))
+            lambda db: _person(
+                db, author, view, online, count_notes_by_author(db).get(author, 0), last_heard_times(db)
+            )
         )
 
     def _not_me(self, author: AuthorId, verb: str) -> None:
@@ -382,7 +388,7 @@ def _person(
 ) -> Person:
     return Person(
         id=did_key(author),
-        name=view.names.get(author) or name_passed_on(db, author),
+        name=view.names.get(author) or relayed_name_of(db, author),
         petname=view.petname(author),
         trust=view.trust(author),
         distance=view.distances.get(author),

@@ -11,7 +11,7 @@ from pkn_protocol.teams.team import readers_of
 from pkn_protocol.trust.leads import MAX_PARTNER_TEAM_SIZE, Partners, current_lead_lists, leads_disk_budget
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lead_quota import LeadQuota
-from pknd.storage.store.social.leads import lead_lists, leads_without_room, publishing
+from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota, people_with_public_items
 
 
 def partners_of(view: PeopleView) -> frozenset[AuthorId]:
@@ -34,14 +34,14 @@ def gives_leads(view: PeopleView, setting: bool | None) -> bool | None:
 
 
 def named_friends(db: sqlite3.Connection, view: PeopleView, setting: bool | None) -> tuple[AuthorId, ...]:
-    return publishing(db, view.trusted) if gives_leads(view, setting) else ()
+    return people_with_public_items(db, view.trusted) if gives_leads(view, setting) else ()
 
 
 def with_leads(db: sqlite3.Connection, view: PeopleView, setting: bool | None, now: int) -> PeopleView:
     """Add the partners and their leads to a view. `setting` is `give_leads`."""
     people = partners_of(view)
     valid = (listed for listed in lead_lists(db) if (listed.partner, listed.device) not in view.removed)
-    left_out = (leads_without_room(db) - view.known) | view.blocked
+    left_out = (leads_left_out_by_quota(db) - view.known) | view.blocked
     lists = {
         partner: authors - left_out for partner, authors in current_lead_lists(valid, people, now).items()
     }

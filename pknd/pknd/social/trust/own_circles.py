@@ -17,7 +17,7 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.settings import GRANTED
+from pknd.storage.store.settings import GRANTED_DEVICES
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.storage.store.social.people import devices_of, opinions
 
@@ -107,13 +107,13 @@ def sign_grants(
     for record in records:
         # A change of members counts here at once, also if the last roster lies ahead of the clock.
         ingest(db, record, now=time)
-    GRANTED.of(epoch.tag).put(db, b"".join(devices))
+    GRANTED_DEVICES.of(epoch.tag).put(db, b"".join(devices))
     return records
 
 
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
     """Read the devices that the key with this tag was last given to."""
-    data = GRANTED.of(tag).get(db) or b""
+    data = GRANTED_DEVICES.of(tag).get(db) or b""
     return frozenset(DeviceId(data[at : at + KEY_BYTES]) for at in range(0, len(data), KEY_BYTES))
 
 

@@ -13,7 +13,7 @@ from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import find_member
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.people import (
-    authors_of_devices,
+    authors_by_device_prefix,
     holder_of_petname,
     known_authors,
     listed_authors,
@@ -52,7 +52,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
     if len(start) >= _MIN_KEY_CHARS:
         found = [key for key in sorted(everybody) if _begins(key, start)]
         if _DEVICE_KEY.fullmatch(text):
-            found = sorted({*found, *map(did_key, authors_of_devices(db, text))})
+            found = sorted({*found, *map(did_key, authors_by_device_prefix(db, text))})
         if len(found) == 1:
             return everybody[found[0]]
         if found:

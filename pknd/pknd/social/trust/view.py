@@ -25,12 +25,12 @@ from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import dataclass
 from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.social.trust.own_circles import TRUSTED
-from pknd.storage.store.index.doubted_authors import all_doubted
+from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.settings import ASKS_TEAM, LEADS_BY_DEFAULT, TEAM_OF_TWO
+from pknd.storage.store.settings import LEADS_BY_DEFAULT, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 from pknd.storage.store.social.acquaintances import acquaintances
-from pknd.storage.store.social.circle_members import noted_circles, noted_people
-from pknd.storage.store.social.circles import choices_of_circles
+from pknd.storage.store.social.circle_members import recorded_circles, recorded_members
+from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
@@ -287,7 +287,7 @@ def read_view(
     mine, offered = _circles(
         db, me, {name: one for name, one in known.items() if me not in due.get(name, ())}
     )
-    left = {name: known[name] for name in noted_circles(db, me) if name in known and name not in mine}
+    left = {name: known[name] for name in recorded_circles(db, me) if name in known and name not in mine}
     return PeopleView(
         me=me,
         opinions=held,
@@ -298,14 +298,14 @@ def read_view(
         vouches=given,
         quotas=same.quotas if same else author_quotas(me, trusted, blocked, given, max_disk=max_disk),
         weights=same.weights if same else weights(me, trusted, blocked, given),
-        doubted=all_doubted(db),
+        doubted=all_doubted_authors(db),
         introducers=same.introducers if same else introducers(near, given),
         circles=mine,
         offered=offered,
         teams=dict(sorted(teams(db).items(), key=lambda one: one[1].followed_team_id is not None)),
         due=due,
         left=left,
-        asked_teams=ASKS_TEAM.members(db),
+        asked_teams=SENDS_QUERIES_TO_TEAM.members(db),
         leads_by_default=LEADS_BY_DEFAULT.exists(db),
         introduced=frozenset(TEAM_OF_TWO.members(db)),
         met_in=_met_in(db, me, left.values()),
@@ -313,7 +313,7 @@ def read_view(
             *(people_added_since(one, me, now - _TELLING_MS) for one in mine.values())
         ),
         removed=removed_devices(db),
-        joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
+        joined=frozenset(circle for circle, is_in in circle_choices(db).items() if is_in),
         chosen=chosen_petnames(db),
         member_names=member_names(mine.values(), [one.petname for one in held.values() if one.petname]),
         former=frozenset(acquaintances(db, me)).difference(
@@ -330,21 +330,21 @@ def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     if _has_consented(db, me, circle):
         return True
     team = known_circle(db, audience) if (audience := followed_team(circle)) else None
-    if team is None or circle.id in choices_of_circles(db):
+    if team is None or circle.id in circle_choices(db):
         return False
     # The user stays when the admin who picked them leaves.
     is_picked = (
         is_added_by_team_admin(circle, team, me) and me in team.people and _has_consented(db, me, team)
     )
-    return is_picked or noted_circles(db, me).get(circle.id, False)
+    return is_picked or recorded_circles(db, me).get(circle.id, False)
 
 
 def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
-    if (choice := choices_of_circles(db).get(circle.id)) is not None:
+    if (choice := circle_choices(db).get(circle.id)) is not None:
         return choice
     sponsors = circle.added_by(me)
     # The end of trust in one admin, who may have left, does not take the user out of the others' circle.
-    if circle.admins - sponsors and noted_circles(db, me).get(circle.id):
+    if circle.admins - sponsors and recorded_circles(db, me).get(circle.id):
         return True
     trusted = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
     return me in sponsors or any(db.execute(trusted, (one, TRUSTED)).fetchone() for one in sponsors)
@@ -356,7 +356,7 @@ def _met_in(
     found: dict[AuthorId, tuple[str, ...]] = {}
     for circle in left:
         # A removed member may get a list that names nobody.
-        for person in (noted_people(db, circle.id) | circle.former) - {me}:
+        for person in (recorded_members(db, circle.id) | circle.former) - {me}:
             found[person] = (*found.get(person, ()), circle.name)
     return found
 
@@ -375,7 +375,7 @@ def _circles(
     """Read the circles that the user is in, and those that the user could join."""
     mine: dict[str, AnyCircle] = {}
     offered: dict[str, AnyCircle] = {}
-    choices = choices_of_circles(db)
+    choices = circle_choices(db)
     for name, circle in known.items():
         if me in circle.people:
             (mine if is_in(db, me, circle) else offered)[name] = circle

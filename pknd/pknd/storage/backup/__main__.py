@@ -29,80 +29,82 @@ from pknd.storage.backup.restore import restore
 from pknd.storage.backup.rotation import add_backup
 from pknd.storage.home import Home, open_home
 from pknd.storage.keys.secrets import (
-    known_author,
+    read_author_id,
     remove_backup_passphrase,
     write_backup_passphrase,
 )
 from pknd.storage.keys.words import locked_backup_alerts
 from pknd.storage.store.engine.lock import HomeLock
 
-_PROGRESS_EVERY_S = 0.2
+_PROGRESS_INTERVAL_S = 0.2
 _MAX_SECRET_CHARS = 4096
 _MIN_PASSPHRASE_CHARS = 8
 
 
 def main() -> int:
     """Do what the arguments say; the exit status is 1 after an error."""
-    given = _parser().parse_args()
+    arguments = _build_parser().parse_args()
     system.keep_new_files_private()
     log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
-    folder = home_folder(given.home)
+    folder = home_folder(arguments.home)
     try:
-        if given.act == "restore":
-            _say("result", _restore(open_home(folder), given))
-        elif given.act == "add":
+        if arguments.act == "restore":
+            _print_event("result", _restore(open_home(folder), arguments))
+        elif arguments.act == "add":
             # The daemon runs this while the user may be working.
             system.lower_priority(10)
             added = add_backup(
                 Home(folder),
-                Path(given.file),
+                Path(arguments.file),
                 now=machine.now(),
                 random_bytes=machine.random_bytes,
-                progress=_Progress(),
+                progress=_ProgressPrinter(),
             )
-            _say("result", asdict(added))
-        elif given.act == "make":
-            made = make_backup(
+            _print_event("result", asdict(added))
+        elif arguments.act == "make":
+            report = make_backup(
                 Home(folder),
-                Path(given.file),
-                with_files=not given.without_files,
+                Path(arguments.file),
+                with_files=not arguments.without_files,
                 now=machine.now(),
                 random_bytes=machine.random_bytes,
-                progress=_Progress(),
+                progress=_ProgressPrinter(),
             )
-            _say("result", asdict(made) | _words_unseen(Home(folder)))
+            _print_event("result", asdict(report) | _words_unseen_field(Home(folder)))
         else:
-            _say("result", {"passphrase": _set_passphrase(Home(folder))} | _words_unseen(Home(folder)))
+            _print_event(
+                "result", {"passphrase": _set_passphrase(Home(folder))} | _words_unseen_field(Home(folder))
+            )
     except (DomainError, OSError, sqlite3.Error) as error:
-        _say("error", _told(error))
+        _print_event("error", _error_fields(error))
         return 1
     return 0
 
 
-def _words_unseen(home: Home) -> dict[str, bool]:
+def _words_unseen_field(home: Home) -> dict[str, bool]:
     return {"words_unseen": bool(locked_backup_alerts(home.folder, home.keys))}
 
 
-def _restore(home: Home, given: argparse.Namespace) -> dict[str, object]:
+def _restore(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
     secret = sys.stdin.read(_MAX_SECRET_CHARS)
     lock = HomeLock(home.folder)
     try:
-        done = restore(
+        report = restore(
             home,
-            Path(given.file),
+            Path(arguments.file),
             secret=secret,
-            replace=given.replace,
+            replace=arguments.replace,
             now=machine.now(),
-            progress=_Progress(),
+            progress=_ProgressPrinter(),
         )
     finally:
         lock.release()
-    return asdict(done)
+    return asdict(report)
 
 
 def _set_passphrase(home: Home) -> bool:
     """Whether there is one now; an empty one takes it away."""
-    if known_author(home.keys) is None:
+    if read_author_id(home.keys) is None:
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
@@ -121,17 +123,17 @@ def _set_passphrase(home: Home) -> bool:
     return True
 
 
-class _Progress:
+class _ProgressPrinter:
     def __init__(self) -> None:
-        self._next = 0.0
+        self._next_print_time = 0.0
 
     def __call__(self, done: int, total: int, what: str) -> None:
-        if machine.monotonic() >= self._next:
-            self._next = machine.monotonic() + _PROGRESS_EVERY_S
-            _say("progress", {"done": done, "total": total, "what": what})
+        if machine.monotonic() >= self._next_print_time:
+            self._next_print_time = machine.monotonic() + _PROGRESS_INTERVAL_S
+            _print_event("progress", {"done": done, "total": total, "what": what})
 
 
-def _told(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
+def _error_fields(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
     if isinstance(error, DomainError):
         return {"code": error.code, "message": error.message, "hint": in_words(error.hint)}
     if isinstance(error, sqlite3.Error):
@@ -140,11 +142,11 @@ def _told(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
     return {"code": "system", "message": f"{name}{error.strerror}", "hint": "check its owner and free space"}
 
 
-def _say(event: str, content: object) -> None:
+def _print_event(event: str, content: object) -> None:
     print(json.dumps({event: content}), flush=True)
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m pknd.storage.backup", allow_abbrev=False)
     parser.add_argument("act", choices=["make", "add", "restore", "passphrase"])
     parser.add_argument("--home")

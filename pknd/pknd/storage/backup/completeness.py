@@ -14,17 +14,17 @@ from pknd.base.disk import (
 from pknd.storage.backup.envelope import BackupDamaged, read_header
 from pknd.storage.store.pause import Rollback
 
-INCOMPLETE = ".incomplete"
-_NOTE_NAME = "backup-lacks.json"
+INCOMPLETE_SUFFIX = ".incomplete"
+_MISSING_LIST_FILE = "backup-lacks.json"
 """A file, since a backup is made beside the daemon, which alone writes to the database."""
 _MAX_LISTED_NAMES = 3
 
 
-def incomplete_name(path: Path) -> Path:
-    return path.with_name(f"{path.stem}{INCOMPLETE}{path.suffix}")
+def incomplete_backup_path(path: Path) -> Path:
+    return path.with_name(f"{path.stem}{INCOMPLETE_SUFFIX}{path.suffix}")
 
 
-def may_hold_more(path: Path, author: AuthorId | None, rollback: Rollback | None, *, now: int) -> bool:
+def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback | None, *, now: int) -> bool:
     """Tell whether a file is a backup of another identity, or of a time that this home has lost."""
     if not path.is_file():
         return False
@@ -37,27 +37,27 @@ def may_hold_more(path: Path, author: AuthorId | None, rollback: Rollback | None
     return header.author != author or is_of_lost_time
 
 
-def note_lacking(home: Path, backup: Path, lacking: Sequence[str]) -> None:
+def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[str]) -> None:
     """Remember for the status which contents the last backup lacks."""
-    note = home / _NOTE_NAME
-    if not lacking:
-        note.unlink(missing_ok=True)
+    list_file = home / _MISSING_LIST_FILE
+    if not missing_names:
+        list_file.unlink(missing_ok=True)
         return
-    facts = {"file": str(backup), "count": len(lacking), "names": lacking[:_MAX_LISTED_NAMES]}
-    replace_file(note, json.dumps(facts).encode())
+    summary = {"file": str(backup), "count": len(missing_names), "names": missing_names[:_MAX_LISTED_NAMES]}
+    replace_file(list_file, json.dumps(summary).encode())
 
 
-def lacking_alerts(home: Path) -> list[Alert]:
+def incomplete_backup_alerts(home: Path) -> list[Alert]:
     """Tell of a last backup that lacks contents; blocking."""
     try:
-        note = json.loads((home / _NOTE_NAME).read_bytes())
+        summary = json.loads((home / _MISSING_LIST_FILE).read_bytes())
     except FileNotFoundError:
         return []
     except (OSError, ValueError):
         text = "the last backup lacks some files"
     else:
-        more = note["count"] - len(note["names"])
-        names = ", ".join(note["names"]) + (f" and {more} more" if more else "")
-        text = f"the last backup, {note['file']}, lacks {names}"
+        more = summary["count"] - len(summary["names"])
+        names = ", ".join(summary["names"]) + (f" and {more} more" if more else "")
+        text = f"the last backup, {summary['file']}, lacks {names}"
     advice = "connect the drive, import changed files again, or delete them in pkn; then make a new backup"
     return [Alert("backup", text, advice)]

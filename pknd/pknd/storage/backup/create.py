@@ -20,31 +20,35 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base.disk import Replacement, set_aside
 from pknd.base.errors import DomainError
-from pknd.storage.backup.completeness import incomplete_name, may_hold_more, note_lacking
-from pknd.storage.backup.envelope import MAGIC, OpeningReader, SealingWriter, read_header
+from pknd.storage.backup.completeness import (
+    incomplete_backup_path,
+    may_hold_unique_data,
+    record_missing_contents,
+)
+from pknd.storage.backup.envelope import MAGIC, DecryptingReader, EncryptingWriter, read_header
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import KEY_FILES, known_author, read_backup_passphrase, read_device_key
+from pknd.storage.keys.secrets import KEY_FILES, read_author_id, read_backup_passphrase, read_device_key
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
+from pknd.storage.store.engine.backups import remove_orphaned_snapshots, snapshot_prefix
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.engine.traces import erase_from_copy
 from pknd.storage.store.errors import BackupFailed
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.kept import can_keep
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.kept_records import has_kept_tables
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.social.people import device_block
 
 Progress = Callable[[int, int, str], None]
 """Bytes done, bytes in all (0: not known), and what is being done."""
-_IN_ROW = 0
-_OWN_FILE = 2
+_PLACE_IN_ROW = 0
+_PLACE_OWN_FILE = 2
 
 
 @value_class
-class MadeBackup:
+class BackupReport:
     """Summary of a new backup. `lost`: own contents that are no longer on this machine, as their files
     changed. `lacking` names the current items whose content is not in it. `earlier` is where a backup was
     kept that this one did not replace."""
@@ -65,70 +69,80 @@ def make_backup(
     now: int,
     random_bytes: Callable[[int], bytes],
     progress: Progress,
-    marked: bool = False,
-) -> MadeBackup:
+    mark_incomplete: bool = False,
+) -> BackupReport:
     """Write a backup, read it back whole, and only then put it in the place of `target`. The daemon may run.
 
-    One that lacks contents gets another name if `target` exists, or if it is to be `marked` in any case.
+    One that lacks contents gets another name if `target` exists, or if it is to be `mark_incomplete` in any
+    case.
 
     Raises:
         DomainError: there is nothing to back up, or the database is damaged. OSError, sqlite3.Error.
             What was at `target` is still there.
     """
-    author, device_key = known_author(home.keys), read_device_key(home.keys)
+    author, device_key = read_author_id(home.keys), read_device_key(home.keys)
     if author is None or device_key is None or not home.database.exists():
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
     _check_target(target)
     # It is encrypted, so its folder's rights will do.
-    with Replacement(target, private=system.private_files_travel) as new:
-        file = new.file
-        with _snapshot(home, progress) as (db, copy):
-            joined = device_block(db, DeviceId(device_key.public))
-            if joined is None:
+    with Replacement(target, private=system.private_files_travel) as replacement:
+        file = replacement.file
+        with _snapshot_database(home, progress) as (db, copy):
+            device_record = device_block(db, DeviceId(device_key.public))
+            if device_record is None:
                 raise DomainError(
                     "nothing-to-back-up",
                     "this device does not belong to its author yet",
                     NextStep(Step.START),
                 )
-            writer = SealingWriter(
+            writer = EncryptingWriter(
                 file,
                 author=author,
-                device_record=joined,
+                device_record=device_record,
                 device_key=device_key,
                 time=now,
                 passphrase=read_backup_passphrase(home.keys),
                 random_bytes=random_bytes,
             )
-            lost = _write_all(writer, home, db, copy, author, with_files=with_files, progress=progress)
+            lost_rows = _write_archive(
+                writer, home, db, copy, author, with_files=with_files, progress=progress
+            )
             writer.finish()
             size = file.tell()
             file.flush()
             system.sync_file(file.fileno())
             system.drop_cached(file.fileno())
             file.seek(0)
-            OpeningReader(file, read_header(file), writer.key).check(
+            DecryptingReader(file, read_header(file), writer.key).verify_to_end(
                 lambda done: progress(done, size, "checking")
             )
-            items = _own_items(db, author)
-            lacking, rollback = _lacking(db, author, lost), last_rollback(db)
-        earlier = None
-        if lacking and (marked or target.exists()):
-            earlier, target = target if target.exists() else None, incomplete_name(target)
-        if may_hold_more(target, author, rollback, now=now):
-            earlier = set_aside(target)
-        new.path = target
-        new.commit()
+            items = _count_own_items(db, author)
+            missing_names, rollback = _name_missing_items(db, author, lost_rows), last_rollback(db)
+        earlier_backup = None
+        if missing_names and (mark_incomplete or target.exists()):
+            earlier_backup, target = target if target.exists() else None, incomplete_backup_path(target)
+        if may_hold_unique_data(target, author, rollback, now=now):
+            earlier_backup = set_aside(target)
+        replacement.path = target
+        replacement.commit()
     if with_files:
-        note_lacking(home.folder, target, lacking)
-    return MadeBackup(str(target), size, items, len(lost), lacking, None if earlier is None else str(earlier))
+        record_missing_contents(home.folder, target, missing_names)
+    return BackupReport(
+        str(target),
+        size,
+        items,
+        len(lost_rows),
+        missing_names,
+        None if earlier_backup is None else str(earlier_backup),
+    )
 
 
 @contextlib.contextmanager
-def _snapshot(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connection, IO[bytes]]]:
+def _snapshot_database(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connection, IO[bytes]]]:
     """The database as it is now: a connection to a copy of it, and the copy as a file."""
-    remove_left_snapshots(home.folder)
+    remove_orphaned_snapshots(home.folder)
     with tempfile.TemporaryDirectory(prefix=snapshot_prefix(), dir=home.folder) as folder:
         path = Path(folder) / DATABASE_NAME
         path.touch(mode=0o600)
@@ -140,8 +154,8 @@ def _snapshot(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connecti
             source.backup(copy, pages=-1)
             copy.execute("PRAGMA journal_mode = DELETE").fetchall()
             progress(0, 0, "checking the database")
-            found = str(copy.execute("PRAGMA quick_check(1)").fetchone()[0])
-            if found != "ok":
+            check_result = str(copy.execute("PRAGMA quick_check(1)").fetchone()[0])
+            if check_result != "ok":
                 raise DomainError(
                     ErrorCode.STORE_DAMAGED,
                     f"the database {home.database} is damaged, and was not backed up",
@@ -153,8 +167,8 @@ def _snapshot(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connecti
             yield db, file
 
 
-def _write_all(
-    writer: SealingWriter,
+def _write_archive(
+    writer: EncryptingWriter,
     home: Home,
     db: sqlite3.Connection,
     copy: IO[bytes],
@@ -165,34 +179,34 @@ def _write_all(
 ) -> set[int]:
     """Write everything; return the rows of the records whose contents are lost."""
     blocks = _own_blocks(db, author, with_files=with_files)
-    database = os.fstat(copy.fileno()).st_size
-    total, done, lost = database + sum(size for _, size in blocks), database, set[int]()
+    database_size = os.fstat(copy.fileno()).st_size
+    total, done, lost_rows = database_size + sum(size for _, size in blocks), database_size, set[int]()
     files = BlockFiles(home.blocks)
     # As a stream: memory stays what it is, however much there is.
     with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
         for path in (*(home.keys / name for name in KEY_FILES), home.config):
             if path.exists():
-                _add(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
-        about = tarfile.TarInfo(DATABASE_NAME)
-        about.size, about.mode = database, 0o600
-        archive.addfile(about, _Counted(copy, lambda read: progress(read, total, "saving")))
+                _add_to_archive(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
+        tar_info = tarfile.TarInfo(DATABASE_NAME)
+        tar_info.size, tar_info.mode = database_size, 0o600
+        archive.addfile(tar_info, _ProgressReader(copy, lambda read: progress(read, total, "saving")))
         for cid, size in blocks:
             try:
                 block = get_block(db, files, cid)
             except OriginalChanged:
                 block = None
             if block is None:
-                lost.update(
+                lost_rows.update(
                     row for (row,) in db.execute("SELECT record FROM block_use WHERE cid = ?", (cid,))
                 )
             else:
-                _add(archive, files.path(cid).relative_to(home.folder).as_posix(), block)
+                _add_to_archive(archive, files.path(cid).relative_to(home.folder).as_posix(), block)
             done += size
             progress(done, total, "saving")
-    return lost
+    return lost_rows
 
 
-def _lacking(db: sqlite3.Connection, author: AuthorId, lost: set[int]) -> tuple[str, ...]:
+def _name_missing_items(db: sqlite3.Connection, author: AuthorId, lost_rows: set[int]) -> tuple[str, ...]:
     """Name the current items without their content, by their files where they have one.
 
     A content that is on another machine of the user and never was on this one does not count.
@@ -203,52 +217,52 @@ def _lacking(db: sqlite3.Connection, author: AuthorId, lost: set[int]) -> tuple[
         " WHERE record.author = ? AND record.head AND record.shown",
         (author,),
     )
-    (devices,) = db.execute(
+    (device_count,) = db.execute(
         "SELECT count(*) FROM record WHERE kind = 'device' AND author = ?", (author,)
     ).fetchone()
     names = []
     for row, block, complete, path in rows:
-        if row in lost or (not complete and (path is not None or devices == 1)):
+        if row in lost_rows or (not complete and (path is not None or device_count == 1)):
             if path is not None:
                 names.append(path.decode("utf-8", "replace"))
-            elif isinstance(item := decoded(block).body, Item):
+            elif isinstance(item := decode_stored(block).body, Item):
                 names.append(item.title)
     return tuple(sorted(names))
 
 
-class _Counted(io.RawIOBase):
+class _ProgressReader(io.RawIOBase):
     """A file that tells how far it was read."""
 
-    def __init__(self, file: IO[bytes], told: Callable[[int], None]) -> None:
+    def __init__(self, file: IO[bytes], on_progress: Callable[[int], None]) -> None:
         self._file = file
-        self._told = told
+        self._on_progress = on_progress
 
     def read(self, size: int = -1, /) -> bytes:
         data = self._file.read(size)
-        self._told(self._file.tell())
+        self._on_progress(self._file.tell())
         return data
 
 
-def _add(archive: tarfile.TarFile, name: str, content: bytes) -> None:
-    about = tarfile.TarInfo(name)
-    about.size, about.mode = len(content), 0o600
-    archive.addfile(about, io.BytesIO(content))
+def _add_to_archive(archive: tarfile.TarFile, name: str, content: bytes) -> None:
+    tar_info = tarfile.TarInfo(name)
+    tar_info.size, tar_info.mode = len(content), 0o600
+    archive.addfile(tar_info, io.BytesIO(content))
 
 
 def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int]]:
     """(block, bytes) of own items, those left out that lie in the database."""
     # The command may read a database that an earlier program wrote.
-    kept = "UNION SELECT cid FROM kept_block" if can_keep(db) else ""
-    found = db.execute(
+    kept_blocks_sql = "UNION SELECT cid FROM kept_block" if has_kept_tables(db) else ""
+    rows = db.execute(
         "SELECT cid, size FROM block WHERE cid IN"  # noqa: S608
         " (SELECT cid FROM record JOIN block_use ON block_use.record = record.rowid WHERE author = ?"
-        f" {kept}) AND place <> ? AND (? OR place <> ?)",
-        (author, _IN_ROW, with_files, _OWN_FILE),
+        f" {kept_blocks_sql}) AND place <> ? AND (? OR place <> ?)",
+        (author, _PLACE_IN_ROW, with_files, _PLACE_OWN_FILE),
     )
-    return [(Cid(cid), size) for cid, size in found]
+    return [(Cid(cid), size) for cid, size in rows]
 
 
-def _own_items(db: sqlite3.Connection, author: AuthorId) -> int:
+def _count_own_items(db: sqlite3.Connection, author: AuthorId) -> int:
     row = db.execute("SELECT count(*) FROM record WHERE author = ? AND head AND shown", (author,)).fetchone()
     return int(row[0])
 

@@ -31,15 +31,15 @@ MAGIC = b"pkn backup 1\n"
 FRAME_BYTES = 256 * 1024
 """Of the plaintext; only the last frame may be shorter."""
 SALT_BYTES = nacl.pwhash.argon2id.SALTBYTES
-_DOMAIN = b"pkn backup v1\n"
+_SIGNATURE_DOMAIN = b"pkn backup v1\n"
 _LENGTH_BYTES = 4
 _MAX_HEADER_BYTES = 2 * RECORD_BYTES
 _MAX_READERS = 2
-_STREAM = nacl.bindings.crypto_secretstream_xchacha20poly1305_state
-_MORE = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_MESSAGE
-_FINAL = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_FINAL
-_OVERHEAD = nacl.bindings.crypto_secretstream_xchacha20poly1305_ABYTES
-_START_BYTES = nacl.bindings.crypto_secretstream_xchacha20poly1305_HEADERBYTES
+_STREAM_STATE = nacl.bindings.crypto_secretstream_xchacha20poly1305_state
+_TAG_MESSAGE = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_MESSAGE
+_TAG_FINAL = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_FINAL
+_FRAME_OVERHEAD_BYTES = nacl.bindings.crypto_secretstream_xchacha20poly1305_ABYTES
+_STREAM_HEADER_BYTES = nacl.bindings.crypto_secretstream_xchacha20poly1305_HEADERBYTES
 
 
 class BackupDamaged(DomainError):
@@ -49,25 +49,25 @@ class BackupDamaged(DomainError):
 
 @value_class
 class Header:
-    """`boxes` hold the stream's key for the author and, with `salt`, for a passphrase."""
+    """`key_boxes` hold the stream's key for the author and, with `salt`, for a passphrase."""
 
     author: AuthorId
     time: int
-    boxes: tuple[bytes, ...]
+    key_boxes: tuple[bytes, ...]
     salt: bytes | None
-    signed: bytes
+    encoded: bytes
     """The encoding of the header, which belongs to each frame."""
 
-    def key_for(self, reader: Ed25519Key) -> bytes | None:
-        return next((key for box in self.boxes if (key := reader.open_box(box)) is not None), None)
+    def decrypt_stream_key(self, reader: Ed25519Key) -> bytes | None:
+        return next((key for box in self.key_boxes if (key := reader.open_box(box)) is not None), None)
 
 
 def passphrase_key(passphrase: str, salt: bytes) -> Ed25519Key:
     """The key pair of a passphrase (Argon2id); takes about a second and 256 MiB, as guessing shall."""
-    given = unicodedata.normalize("NFKC", passphrase).encode()
+    normalised = unicodedata.normalize("NFKC", passphrase).encode()
     seed = nacl.pwhash.argon2id.kdf(
         KEY_BYTES,
-        given,
+        normalised,
         salt,
         opslimit=nacl.pwhash.argon2id.OPSLIMIT_MODERATE,
         memlimit=nacl.pwhash.argon2id.MEMLIMIT_MODERATE,
@@ -75,7 +75,7 @@ def passphrase_key(passphrase: str, salt: bytes) -> Ed25519Key:
     return Ed25519Key.from_seed(bytes(seed))
 
 
-class SealingWriter(io.RawIOBase):
+class EncryptingWriter(io.RawIOBase):
     """Writes a backup's header, then encrypts what it is given; `close` ends the stream."""
 
     def __init__(
@@ -102,12 +102,12 @@ class SealingWriter(io.RawIOBase):
         if passphrase is not None:
             fields["salt"] = passphrase[0]
         # Boxes can be made by anybody: only a device of the author can sign for what is in this stream.
-        fields["sig"] = device_key.sign(_signed(encode(fields), self.key))
+        fields["sig"] = device_key.sign(_message_to_sign(encode(fields), self.key))
         header = encode(fields)
-        self._header = _digest(header)
-        self._state = _STREAM()
-        start = nacl.bindings.crypto_secretstream_xchacha20poly1305_init_push(self._state, self.key)
-        file.write(MAGIC + len(header).to_bytes(_LENGTH_BYTES, "big") + header + bytes(start))
+        self._header_digest = _digest(header)
+        self._state = _STREAM_STATE()
+        stream_header = nacl.bindings.crypto_secretstream_xchacha20poly1305_init_push(self._state, self.key)
+        file.write(MAGIC + len(header).to_bytes(_LENGTH_BYTES, "big") + header + bytes(stream_header))
         self._buffer = bytearray()
 
     def writable(self) -> bool:
@@ -117,68 +117,70 @@ class SealingWriter(io.RawIOBase):
         count = memoryview(data).nbytes
         self._buffer += data
         while len(self._buffer) > FRAME_BYTES:
-            self._push(bytes(self._buffer[:FRAME_BYTES]), _MORE)
+            self._write_frame(bytes(self._buffer[:FRAME_BYTES]), _TAG_MESSAGE)
             del self._buffer[:FRAME_BYTES]
         return count
 
     def finish(self) -> None:
         """End the stream: a file without its end is refused."""
-        self._push(bytes(self._buffer), _FINAL)
+        self._write_frame(bytes(self._buffer), _TAG_FINAL)
         self._buffer.clear()
 
-    def _push(self, frame: bytes, tag: int) -> None:
+    def _write_frame(self, frame: bytes, tag: int) -> None:
         self._file.write(
-            nacl.bindings.crypto_secretstream_xchacha20poly1305_push(self._state, frame, self._header, tag)
+            nacl.bindings.crypto_secretstream_xchacha20poly1305_push(
+                self._state, frame, self._header_digest, tag
+            )
         )
 
 
-class OpeningReader(io.RawIOBase):
+class DecryptingReader(io.RawIOBase):
     """Decrypts a backup's stream; each frame is checked before any of it is given."""
 
     def __init__(self, file: IO[bytes], header: Header, key: bytes) -> None:
         self._file = file
-        self._header = _digest(header.signed)
-        self._state = _STREAM()
-        start = file.read(_START_BYTES)
-        if len(start) != _START_BYTES:
+        self._header_digest = _digest(header.encoded)
+        self._state = _STREAM_STATE()
+        stream_header = file.read(_STREAM_HEADER_BYTES)
+        if len(stream_header) != _STREAM_HEADER_BYTES:
             raise BackupDamaged("it is cut short")
-        nacl.bindings.crypto_secretstream_xchacha20poly1305_init_pull(self._state, start, key)
-        self._rest = memoryview(b"")
+        nacl.bindings.crypto_secretstream_xchacha20poly1305_init_pull(self._state, stream_header, key)
+        self._unread = memoryview(b"")
         self._ended = False
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: WriteableBuffer, /) -> int:
-        if not self._rest and not self._ended:
-            self._pull()
+        if not self._unread and not self._ended:
+            self._read_frame()
         view = memoryview(buffer).cast("B")
-        count = min(len(view), len(self._rest))
-        view[:count] = self._rest[:count]
-        self._rest = self._rest[count:]
+        count = min(len(view), len(self._unread))
+        view[:count] = self._unread[:count]
+        self._unread = self._unread[count:]
         return count
 
-    def check(self, progress: Callable[[int], None]) -> None:
+    def verify_to_end(self, progress: Callable[[int], None]) -> None:
         """Read to the end. Raises BackupDamaged."""
         while not self._ended:
-            self._pull()
+            self._read_frame()
             progress(self._file.tell())
-        self._rest = memoryview(b"")
+        self._unread = memoryview(b"")
 
-    def _pull(self) -> None:
-        sealed = self._file.read(FRAME_BYTES + _OVERHEAD)
+    def _read_frame(self) -> None:
+        sealed = self._file.read(FRAME_BYTES + _FRAME_OVERHEAD_BYTES)
         if not sealed:
             raise BackupDamaged("it is cut short")
         try:
             frame, tag = nacl.bindings.crypto_secretstream_xchacha20poly1305_pull(
-                self._state, sealed, self._header
+                self._state, sealed, self._header_digest
             )
         except (nacl.exceptions.CryptoError, ValueError, RuntimeError):
             raise BackupDamaged("it is cut short, or bytes of it were changed") from None
-        self._ended = tag == _FINAL
+        self._ended = tag == _TAG_FINAL
         if self._ended and self._file.read(1):
             raise BackupDamaged("something follows its end")
-        self._rest = memoryview(frame)
+        self._unread = memoryview(frame)
 
 
 def read_header(file: IO[bytes]) -> Header:
@@ -192,22 +194,22 @@ def read_header(file: IO[bytes]) -> Header:
     length = int.from_bytes(file.read(_LENGTH_BYTES), "big")
     if length > _MAX_HEADER_BYTES:
         raise BackupDamaged("its header was changed")
-    block = file.read(length)
+    encoded = file.read(length)
     try:
-        fields = Fields(decode(block, most_bytes=_MAX_HEADER_BYTES))
+        fields = Fields(decode(encoded, most_bytes=_MAX_HEADER_BYTES))
         author, time = AuthorId(fields.bytes("author", KEY_BYTES)), fields.integer("time", 0, TIME_MOST)
         boxes = fields.bytes("keys", BOX_BYTES, _MAX_READERS * BOX_BYTES)
         salt = fields.optional_bytes("salt", SALT_BYTES, SALT_BYTES)
     except (BadEncoding, RecordError):
         raise BackupDamaged("its header was changed, or is cut short") from None
-    parts = tuple(boxes[at : at + BOX_BYTES] for at in range(0, len(boxes), BOX_BYTES))
-    return Header(author, time, parts, salt, block)
+    key_boxes = tuple(boxes[offset : offset + BOX_BYTES] for offset in range(0, len(boxes), BOX_BYTES))
+    return Header(author, time, key_boxes, salt, encoded)
 
 
 def check_origin(header: Header, key: bytes) -> None:
     """Whether a device of the author made this backup. Raises BackupDamaged."""
     try:
-        value = decode(header.signed, most_bytes=_MAX_HEADER_BYTES)
+        value = decode(header.encoded, most_bytes=_MAX_HEADER_BYTES)
         fields = Fields(value)
         record = decode_record(fields.bytes("device", 1, RECORD_BYTES))
         signature = fields.bytes("sig", SIGNATURE_BYTES)
@@ -216,15 +218,17 @@ def check_origin(header: Header, key: bytes) -> None:
         raise BackupDamaged("its header was changed") from None
     is_signed = isinstance(value, dict) and verify(
         record.body.device if isinstance(record.body, Device) else b"",
-        _signed(encode({name: one for name, one in value.items() if name != "sig"}), key),
+        _message_to_sign(
+            encode({name: field_value for name, field_value in value.items() if name != "sig"}), key
+        ),
         signature,
     )
     if record.author != header.author or not is_signed:
         raise BackupDamaged("it was not made by a device of the person whose it claims to be")
 
 
-def _signed(header: bytes, key: bytes) -> bytes:
-    return _DOMAIN + _digest(header + key)
+def _message_to_sign(header: bytes, key: bytes) -> bytes:
+    return _SIGNATURE_DOMAIN + _digest(header + key)
 
 
 def _digest(data: bytes) -> bytes:

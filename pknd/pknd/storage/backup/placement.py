@@ -12,22 +12,22 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from pkn_system import system
-from pknd.storage.store.engine.replacement import REPAIRED_NAME
+from pknd.storage.store.engine.replacement import REPAIRED_DATABASE_NAME
 
-UNPACKED_NAME = "restoring"
+UNPACKING_FOLDER = "restoring"
 """Not whole yet."""
 SCRATCH_PREFIX = "restoring-"
 """Of the folders in which a running daemon prepares a restore. They may hold keys."""
-_WHOLE = "restored-"
+_STAGED_PREFIX = "restored-"
 """With the time that the folder of the earlier content gets in its name."""
-_PLACING_NAME = "restored"
+_INSTALLING_FOLDER = "restored"
 """What was there before is set aside."""
-_ASIDE = "before-restore-"
-_MOVED = (
+_OLD_HOME_PREFIX = "before-restore-"
+_HOME_ENTRY_NAMES = (
     "pkn.db",
     "pkn.db-wal",
     "pkn.db-shm",
-    REPAIRED_NAME,
+    REPAIRED_DATABASE_NAME,
     "keys",
     "blocks",
     "config.toml",
@@ -35,54 +35,54 @@ _MOVED = (
 )
 
 
-def put_home_in_place(home: Path, *, now: int) -> Path | None:
+def install_restored_home(home: Path, *, now: int) -> Path | None:
     """Replace what is in a home by what is unpacked in it and on disk; where the earlier content is now, None
     if there was nothing. `now` in ms since 1970. The caller holds the home's lock."""
-    aside = mark_as_next(home, home / UNPACKED_NAME, now=now)
-    finish_placing(home)
-    return aside if aside.exists() else None
+    old_home = stage_restored_home(home, home / UNPACKING_FOLDER, now=now)
+    finish_restore(home)
+    return old_home if old_home.exists() else None
 
 
-def mark_as_next(home: Path, whole: Path, *, now: int) -> Path:
-    """Have `finish_placing` put a whole home in place. Return the folder for the earlier content."""
-    stamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
-    while (home / f"{_ASIDE}{stamp}").exists():
-        stamp += "+"
-    system.sync_path(whole)
-    system.rename(whole, home / f"{_WHOLE}{stamp}")
+def stage_restored_home(home: Path, restored_home: Path, *, now: int) -> Path:
+    """Have `finish_restore` put a whole home in place. Return the folder for the earlier content."""
+    timestamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
+    while (home / f"{_OLD_HOME_PREFIX}{timestamp}").exists():
+        timestamp += "+"
+    system.sync_path(restored_home)
+    system.rename(restored_home, home / f"{_STAGED_PREFIX}{timestamp}")
     system.sync_path(home)
-    return home / f"{_ASIDE}{stamp}"
+    return home / f"{_OLD_HOME_PREFIX}{timestamp}"
 
 
-def has_next(home: Path) -> bool:
-    return any(home.glob(f"{_WHOLE}*"))
+def has_staged_home(home: Path) -> bool:
+    return any(home.glob(f"{_STAGED_PREFIX}*"))
 
 
-def finish_placing(home: Path) -> None:
+def finish_restore(home: Path) -> None:
     """Carry out what a restore had begun, or delete what it had not unpacked whole."""
-    if (home / UNPACKED_NAME).exists():
-        shutil.rmtree(home / UNPACKED_NAME)
+    if (home / UNPACKING_FOLDER).exists():
+        shutil.rmtree(home / UNPACKING_FOLDER)
     for scratch in home.glob(f"{SCRATCH_PREFIX}*"):
         # A file that another program holds open must not prevent the start. The next one tries again.
         shutil.rmtree(scratch, ignore_errors=True)
-    placing = home / _PLACING_NAME
-    for whole in home.glob(f"{_WHOLE}*"):
-        _set_aside(home, home / f"{_ASIDE}{whole.name.removeprefix(_WHOLE)}")
-        system.rename(whole, placing)
+    installing = home / _INSTALLING_FOLDER
+    for staged in home.glob(f"{_STAGED_PREFIX}*"):
+        _move_old_home_aside(home, home / f"{_OLD_HOME_PREFIX}{staged.name.removeprefix(_STAGED_PREFIX)}")
+        system.rename(staged, installing)
         system.sync_path(home)
-    if placing.exists():
-        for entry in sorted(placing.iterdir()):
+    if installing.exists():
+        for entry in sorted(installing.iterdir()):
             # An opened store leaves working files, of which the home has its own.
-            if entry.name in _MOVED:
+            if entry.name in _HOME_ENTRY_NAMES:
                 system.rename(entry, home / entry.name)
         system.sync_path(home)
-        shutil.rmtree(placing)
+        shutil.rmtree(installing)
 
 
-def _set_aside(home: Path, aside: Path) -> None:
-    there = [path for name in _MOVED if os.path.lexists(path := home / name)]
-    if there:
-        aside.mkdir(mode=0o700, exist_ok=True)
-        for path in there:
-            system.rename(path, aside / path.name)
-        system.sync_path(aside)
+def _move_old_home_aside(home: Path, old_home: Path) -> None:
+    existing = [path for name in _HOME_ENTRY_NAMES if os.path.lexists(path := home / name)]
+    if existing:
+        old_home.mkdir(mode=0o700, exist_ok=True)
+        for path in existing:
+            system.rename(path, old_home / path.name)
+        system.sync_path(old_home)

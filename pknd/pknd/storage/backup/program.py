@@ -11,13 +11,13 @@ from pknd.base.errors import DomainError
 from pknd.base.programs import output_of
 
 
-async def run_backup(act: str, home: Path, file: Path | str) -> dict[str, Any]:
+async def run_backup(action: str, home: Path, file: Path | str) -> dict[str, Any]:
     """Run one act, and return its result. Raises DomainError."""
     program = (sys.executable, "-P", "-m", "pknd.storage.backup")
-    output = await output_of(*program, act, "--home", str(home), "--file", str(file))
-    done: dict[str, dict[str, Any]] = json.loads(output.splitlines()[-1]) if output else {}
-    if error := done.get("error"):
+    output = await output_of(*program, action, "--home", str(home), "--file", str(file))
+    last_event: dict[str, dict[str, Any]] = json.loads(output.splitlines()[-1]) if output else {}
+    if error := last_event.get("error"):
         raise DomainError(error["code"], error["message"], error["hint"])
-    if "result" not in done:
+    if "result" not in last_event:
         raise DomainError("cut-off", "the backup ended before it was done")
-    return done["result"]
+    return last_event["result"]

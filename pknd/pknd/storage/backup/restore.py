@@ -17,29 +17,34 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.storage.backup.completeness import incomplete_name
+from pknd.storage.backup.completeness import incomplete_backup_path
 from pknd.storage.backup.create import Progress
 from pknd.storage.backup.envelope import (
     BackupDamaged,
+    DecryptingReader,
     Header,
-    OpeningReader,
     check_origin,
     passphrase_key,
     read_header,
 )
-from pknd.storage.backup.other_system import adopt_paths
-from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
+from pknd.storage.backup.foreign_paths import convert_foreign_paths
+from pknd.storage.backup.placement import UNPACKING_FOLDER, finish_restore, install_restored_home
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import KEY_FILES, known_author, read_author_seed
-from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, note_words_typed, seed_of_words
-from pknd.storage.store.engine.database import DATABASE_NAME, SCHEMA_VERSION, uri_of
-from pknd.storage.store.pause import RESTORE, Rollback, note_rollback
+from pknd.storage.keys.secrets import KEY_FILES, read_author_id, read_author_seed
+from pknd.storage.keys.words import (
+    RECOVERY_WORD_COUNT,
+    WrongWords,
+    mark_words_shown_if_typed,
+    seed_from_words,
+)
+from pknd.storage.store.engine.database import DATABASE_NAME, SCHEMA_VERSION, read_only_uri
+from pknd.storage.store.pause import RESTORE, Rollback, save_rollback
 from pknd.storage.store.settings import OWNER
-from pknd.storage.store.sources.kept_back import copy_kept
-from pknd.storage.store.sources.source_files import copy_retracted
+from pknd.storage.store.sources.kept_back import copy_kept_back
+from pknd.storage.store.sources.source_files import copy_retraction_marks
 
-_FILE = 1
-_MAX_PASSPHRASE_WORDS = RECOVERY_WORDS // 2
+_PLACE_IN_FILE = 1
+_MAX_PASSPHRASE_WORDS = RECOVERY_WORD_COUNT // 2
 """More are looked at as recovery words first, so that a wrong one is named."""
 
 
@@ -50,7 +55,7 @@ class SecretNeeded(DomainError):
 
 
 @value_class
-class Restored:
+class RestoreReport:
     """`made` is when the backup was made, in ms since 1970; `aside` where the home's earlier content is."""
 
     made: int
@@ -64,44 +69,51 @@ class Restored:
     """Folders of another system that were followed, or got backups."""
 
 
-def is_used(home: Home) -> bool:
+def has_home_data(home: Home) -> bool:
     """Whether a home has something to lose."""
     return home.database.exists() or home.keys.exists()
 
 
 def restore(
     home: Home, source: Path, *, secret: str, replace: bool, now: int, progress: Progress
-) -> Restored:
+) -> RestoreReport:
     """Put a backup into a home that nobody serves (the caller holds its lock).
 
     Raises:
         DomainError: the secret is missing or wrong, the backup damaged, or the home used and not `replace`.
             Nothing was changed.
     """
-    finish_placing(home.folder)
-    unpacked = home.folder / UNPACKED_NAME
-    done = unpack_backup(home, source, unpacked, secret=secret, replace=replace, now=now, progress=progress)
-    aside = put_home_in_place(home.folder, now=now)
-    note_words_typed(home.folder, secret, known_author(home.keys))
-    beside = incomplete_name(source)
-    newer = str(beside) if beside.is_file() and beside.stat().st_mtime > done.made / 1000 else None
-    return Restored(
-        done.made, done.items, None if aside is None else str(aside), done.trusted, newer, done.dropped
+    finish_restore(home.folder)
+    unpacked = home.folder / UNPACKING_FOLDER
+    report = unpack_backup(home, source, unpacked, secret=secret, replace=replace, now=now, progress=progress)
+    old_home = install_restored_home(home.folder, now=now)
+    mark_words_shown_if_typed(home.folder, secret, read_author_id(home.keys))
+    incomplete = incomplete_backup_path(source)
+    newer = (
+        str(incomplete) if incomplete.is_file() and incomplete.stat().st_mtime > report.made / 1000 else None
+    )
+    return RestoreReport(
+        report.made,
+        report.items,
+        None if old_home is None else str(old_home),
+        report.trusted,
+        newer,
+        report.dropped,
     )
 
 
 def unpack_backup(
     home: Home, source: Path, unpacked: Path, *, secret: str, replace: bool, now: int, progress: Progress
-) -> Restored:
+) -> RestoreReport:
     """Check a backup, and unpack it into a new folder. `home` is only read, so its daemon may run."""
     with open_regular(source) as file:
         size = os.fstat(file.fileno()).st_size
         header = read_header(file)
         start = file.tell()
-        key = _key(home, header, secret)
+        key = _unlock_stream_key(home, header, secret)
         check_origin(header, key)
-        OpeningReader(file, header, key).check(lambda done: progress(done, size, "checking"))
-        if is_used(home) and not replace:
+        DecryptingReader(file, header, key).verify_to_end(lambda done: progress(done, size, "checking"))
+        if has_home_data(home) and not replace:
             raise DomainError(
                 "home-not-empty",
                 f"{home.folder} is not empty",
@@ -111,46 +123,48 @@ def unpack_backup(
         try:
             file.seek(start)
             _unpack(
-                OpeningReader(file, header, key), unpacked, lambda: progress(file.tell(), size, "restoring")
+                DecryptingReader(file, header, key),
+                unpacked,
+                lambda: progress(file.tell(), size, "restoring"),
             )
-            _check_version(unpacked)
-            dropped = adopt_paths(Home(unpacked))
-            items = _take_in_files(unpacked, header)
+            _check_schema_version(unpacked)
+            dropped = convert_foreign_paths(Home(unpacked))
+            items = _adopt_changed_originals(unpacked, header)
             trusted = _pause_sharing(unpacked, header, now)
-            _keep_retracted(home, unpacked, header)
+            _carry_over_retractions(home, unpacked, header)
             _sync_all(unpacked)
         except BaseException:
             shutil.rmtree(unpacked, ignore_errors=True)
             raise
-    return Restored(header.time, items, None, trusted, None, dropped)
+    return RestoreReport(header.time, items, None, trusted, None, dropped)
 
 
-def _key(home: Home, header: Header, secret: str) -> bytes:
+def _unlock_stream_key(home: Home, header: Header, secret: str) -> bytes:
     seed = read_author_seed(home.keys)
-    if seed is not None and (key := header.key_for(Ed25519Key.from_seed(seed))) is not None:
+    if seed is not None and (key := header.decrypt_stream_key(Ed25519Key.from_seed(seed))) is not None:
         return key
     if not secret.strip():
         raise SecretNeeded(passphrase=header.salt is not None)
-    wrong: DomainError | None = None
+    words_error: DomainError | None = None
     if header.salt is None or len(secret.split()) > _MAX_PASSPHRASE_WORDS:
         try:
-            reader = Ed25519Key.from_seed(seed_of_words(secret))
+            reader = Ed25519Key.from_seed(seed_from_words(secret))
         except WrongWords as error:
-            wrong = error
+            words_error = error
         else:
             if reader.public != header.author:
-                raise _another_person()
-            if (key := header.key_for(reader)) is None:
+                raise _wrong_person_error()
+            if (key := header.decrypt_stream_key(reader)) is None:
                 raise BackupDamaged("its header was changed")
             return key
     if header.salt is not None:
-        key = header.key_for(passphrase_key(secret.strip("\r\n"), header.salt))
+        key = header.decrypt_stream_key(passphrase_key(secret.strip("\r\n"), header.salt))
         if key is not None:
             return key
-    raise wrong or DomainError("wrong-words", "this is not the passphrase of the backup", "try again")
+    raise words_error or DomainError("wrong-words", "this is not the passphrase of the backup", "try again")
 
 
-def _another_person() -> DomainError:
+def _wrong_person_error() -> DomainError:
     return DomainError(
         "wrong-words",
         "these recovery words belong to another person than the backup",
@@ -158,14 +172,14 @@ def _another_person() -> DomainError:
     )
 
 
-def _unpack(stream: OpeningReader, folder: Path, progress: Callable[[], None]) -> None:
+def _unpack(stream: DecryptingReader, folder: Path, progress: Callable[[], None]) -> None:
     """Write the files of a backup, those alone that belong into a home."""
     with tarfile.open(fileobj=stream, mode="r|", bufsize=64 * 1024) as archive:
-        for about in archive:
-            content = archive.extractfile(about) if about.isreg() else None
-            if content is None or not _belongs(about.name):
-                raise BackupDamaged(f"it holds {about.name!r}, which belongs into no home")
-            path = folder / about.name
+        for tar_info in archive:
+            content = archive.extractfile(tar_info) if tar_info.isreg() else None
+            if content is None or not _is_allowed_name(tar_info.name):
+                raise BackupDamaged(f"it holds {tar_info.name!r}, which belongs into no home")
+            path = folder / tar_info.name
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             descriptor = system.open_descriptor(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
             with os.fdopen(descriptor, "wb") as file:
@@ -173,8 +187,8 @@ def _unpack(stream: OpeningReader, folder: Path, progress: Callable[[], None]) -
             progress()
 
 
-def _belongs(name: str) -> bool:
-    if name in (DATABASE_NAME, "config.toml", *(f"keys/{one}" for one in KEY_FILES)):
+def _is_allowed_name(name: str) -> bool:
+    if name in (DATABASE_NAME, "config.toml", *(f"keys/{key_file}" for key_file in KEY_FILES)):
         return True
     parts = name.split("/")
     with contextlib.suppress(BadId):
@@ -187,14 +201,14 @@ def _belongs(name: str) -> bool:
     return False
 
 
-def _check_version(folder: Path) -> None:
+def _check_schema_version(folder: Path) -> None:
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as db:
         if db.execute("PRAGMA user_version").fetchone()[0] > SCHEMA_VERSION:
             problem = "this backup was made by a newer version of pkn"
             raise DomainError("store-too-new", problem, "update pkn, or choose an earlier backup")
 
 
-def _take_in_files(folder: Path, header: Header) -> int:
+def _adopt_changed_originals(folder: Path, header: Header) -> int:
     """Keep the contents of files that do not lie in their places any more; how many own items there are."""
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
         db.execute("PRAGMA temp_store = MEMORY")
@@ -202,16 +216,16 @@ def _take_in_files(folder: Path, header: Header) -> int:
         for own_file, path, size, mtime_ns in db.execute(
             "SELECT rowid, path, size, mtime_ns FROM own_file"
         ).fetchall():
-            is_there = _is_unchanged(Path(os.fsdecode(path)), size, mtime_ns)
+            is_intact = _is_unchanged(Path(os.fsdecode(path)), size, mtime_ns)
             cids = db.execute("SELECT cid FROM block WHERE own_file = ?", (own_file,)).fetchall()
             for (cid,) in cids:
-                block = folder / "blocks" / _block_name(cid)
-                if is_there:
+                block = folder / "blocks" / _block_relative_path(cid)
+                if is_intact:
                     block.unlink(missing_ok=True)
                 elif block.exists() and matches(cid, block.read_bytes()):
                     db.execute(
                         "UPDATE block SET place = ?, own_file = NULL, position = NULL WHERE cid = ?",
-                        (_FILE, cid),
+                        (_PLACE_IN_FILE, cid),
                     )
         db.execute(
             "DELETE FROM own_file"
@@ -227,36 +241,36 @@ def _take_in_files(folder: Path, header: Header) -> int:
 def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
     """Mark the database as an earlier state, and name the people who are trusted in it."""
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
-        note_rollback(db, Rollback(RESTORE, header.time, now))
+        save_rollback(db, Rollback(RESTORE, header.time, now))
         people = db.execute("SELECT petname, author FROM person WHERE trust = 'trusted' ORDER BY petname")
         return tuple(petname or did_key(author) for petname, author in people)
 
 
-def _keep_retracted(home: Home, folder: Path, header: Header) -> None:
+def _carry_over_retractions(home: Home, folder: Path, header: Header) -> None:
     """Take over which files the replaced home has retracted or kept back, or they would look new."""
     # The old database may be missing, damaged or newer. The review warns of such files in any case.
     with (
         contextlib.suppress(sqlite3.DatabaseError),
-        contextlib.closing(sqlite3.connect(uri_of(home.database), uri=True)) as old,
-        contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as new,
-        new,
+        contextlib.closing(sqlite3.connect(read_only_uri(home.database), uri=True)) as old_db,
+        contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as new_db,
+        new_db,
     ):
-        if OWNER.get(old) == header.author:
-            copy_retracted(old, new)
-            copy_kept(old, new)
+        if OWNER.get(old_db) == header.author:
+            copy_retraction_marks(old_db, new_db)
+            copy_kept_back(old_db, new_db)
 
 
-def _block_name(cid: bytes) -> str:
+def _block_relative_path(cid: bytes) -> str:
     name = cid_text(Cid(cid))
     return f"{name[-2:]}/{name}"
 
 
 def _is_unchanged(path: Path, size: int, mtime_ns: int) -> bool:
     try:
-        about = path.stat()
+        file_stat = path.stat()
     except OSError:
         return False
-    return stat.S_ISREG(about.st_mode) and (about.st_size, about.st_mtime_ns) == (size, mtime_ns)
+    return stat.S_ISREG(file_stat.st_mode) and (file_stat.st_size, file_stat.st_mtime_ns) == (size, mtime_ns)
 
 
 def _sync_all(folder: Path) -> None:

@@ -9,20 +9,20 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
-from pknd.storage.backup.completeness import INCOMPLETE, may_hold_more
-from pknd.storage.backup.create import MadeBackup, Progress, make_backup
+from pknd.storage.backup.completeness import INCOMPLETE_SUFFIX, may_hold_unique_data
+from pknd.storage.backup.create import BackupReport, Progress, make_backup
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import known_author, read_device_key
+from pknd.storage.keys.secrets import read_author_id, read_device_key
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import last_rollback
 
-KEPT = 7
+KEPT_NIGHTLY_BACKUPS = 7
 """Backups of one home in the folder: a week."""
 
 
 def add_backup(
     home: Home, folder: Path, *, now: int, random_bytes: Callable[[int], bytes], progress: Progress
-) -> MadeBackup:
+) -> BackupReport:
     """Add a backup to a folder, and delete the oldest ones once the new one was read back whole.
 
     The folder is never made: it may be on a drive that is not connected.
@@ -30,38 +30,40 @@ def add_backup(
     Raises:
         DomainError, sqlite3.Error: as `make_backup`, or the disk refused. Earlier backups are still there.
     """
-    device = read_device_key(home.keys)
+    device_key = read_device_key(home.keys)
     if not folder.is_dir():
         raise DomainError(
             ErrorCode.BAD_VALUE, f"the folder {folder} is not there", "connect its drive, or make the folder"
         )
     # Homes can share a folder. Each deletes its own backups alone.
-    prefix = f"pkn-{'' if device is None else device.public.hex()[:8]}-"
+    prefix = f"pkn-{'' if device_key is None else device_key.public.hex()[:8]}-"
     for unfinished in folder.glob(f".{prefix}*.new"):
         unfinished.unlink(missing_ok=True)
     name = f"{prefix}{datetime.fromtimestamp(now / 1000, UTC):%Y%m%dT%H%M%SZ}.backup"
     try:
-        made = make_backup(
+        report = make_backup(
             home,
             folder / name,
             with_files=True,
             now=now,
             random_bytes=random_bytes,
             progress=progress,
-            marked=True,
+            mark_incomplete=True,
         )
     except OSError as error:
         problem = (error.strerror or str(error)).lower()
         raise DomainError("system", problem, "check the free space and the permissions there") from error
     # An incomplete backup displaces only its like.
-    found = sorted(folder.glob(f"{prefix}*{INCOMPLETE if made.lacking else ''}.backup"))
+    backups = sorted(folder.glob(f"{prefix}*{INCOMPLETE_SUFFIX if report.lacking else ''}.backup"))
     with closing(open_reader(home.database)) as db:
-        author, rollback = known_author(home.keys), last_rollback(db)
-    before_loss = [one for one in found if may_hold_more(one, author, rollback, now=now)]
-    whole = [one for one in before_loss if not one.stem.endswith(INCOMPLETE)]
+        author, rollback = read_author_id(home.keys), last_rollback(db)
+    unique_backups = [backup for backup in backups if may_hold_unique_data(backup, author, rollback, now=now)]
+    complete_unique_backups = [
+        backup for backup in unique_backups if not backup.stem.endswith(INCOMPLETE_SUFFIX)
+    ]
     # Backups dated by a clock that was ahead would otherwise displace all later ones.
-    found.sort(key=lambda one: one.name <= Path(made.file).name)
-    for old in found[:-KEPT]:
-        if old not in (Path(made.file), *before_loss[-1:], *whole[-1:]):
+    backups.sort(key=lambda backup: backup.name <= Path(report.file).name)
+    for old in backups[:-KEPT_NIGHTLY_BACKUPS]:
+        if old not in (Path(report.file), *unique_backups[-1:], *complete_unique_backups[-1:]):
             old.unlink()
-    return made
+    return report

@@ -27,34 +27,40 @@ from pknd.storage.store.errors import HomeInUse
 
 def main(arguments: Sequence[str]) -> int:
     """Carry out one act; the exit status is 0 with a reply, 1 with an error."""
-    folder, act, *words = arguments
+    folder, action, *operands = arguments
     try:
-        reply = _done(home_folder(folder), act, words)
+        reply = _run_action(home_folder(folder), action, operands)
     except HomeInUse:
-        return _refused(DomainError(ErrorCode.BUSY, "pknd is starting or ending", "try again in a moment"))
+        return _report_error(
+            DomainError(ErrorCode.BUSY, "pknd is starting or ending", "try again in a moment")
+        )
     except DomainError as error:
-        return _refused(error)
+        return _report_error(error)
     except OSError as error:
-        return _refused(DomainError("system", f"{error.filename}: {error.strerror}", "check its owner"))
+        return _report_error(DomainError("system", f"{error.filename}: {error.strerror}", "check its owner"))
     print(json.dumps(all_in_words(to_json(reply))))
     return 0
 
 
-def _done(folder: Path, act: str, words: Sequence[str]) -> Setting | Settings:
-    if act in ("list", "get"):
-        known = ConfigFile(Home(folder).config, {})
-        return asyncio.run(known.settings()) if act == "list" else asyncio.run(known.setting(*words))
+def _run_action(folder: Path, action: str, operands: Sequence[str]) -> Setting | Settings:
+    if action in ("list", "get"):
+        settings_file = ConfigFile(Home(folder).config, {})
+        return (
+            asyncio.run(settings_file.settings())
+            if action == "list"
+            else asyncio.run(settings_file.setting(*operands))
+        )
     system.keep_new_files_private()
     home = open_home(folder)
     lock = HomeLock(home.folder)
     try:
         config = ConfigFile(home.config, {})
-        return asyncio.run(config.set(*words) if act == "set" else config.unset(*words))
+        return asyncio.run(config.set(*operands) if action == "set" else config.unset(*operands))
     finally:
         lock.release()
 
 
-def _refused(error: DomainError) -> int:
+def _report_error(error: DomainError) -> int:
     print(json.dumps(all_in_words(to_json(ErrorReply(error.body())))))
     return 1
 

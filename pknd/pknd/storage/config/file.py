@@ -13,14 +13,14 @@ from pknd.base.disk import (
     replace_file,
 )
 from pknd.storage.config.settings import (
-    PERSONAL,
+    PERSONAL_SETTINGS,
     SETTINGS,
     Config,
-    build,
-    known_key,
+    build_config,
+    format_value,
     parse_value,
-    read_file,
-    shown_value,
+    read_config_file,
+    require_setting_rule,
 )
 from pknd.storage.home import Home
 from pknd.storage.keys.words import locked_backup_alerts
@@ -42,19 +42,19 @@ class ConfigFile:
         """
         self._path = path
         self._command_line = dict(command_line)
-        self._file = read_file(path)
+        self._file_values = read_config_file(path)
         self._lock = asyncio.Lock()
-        self.config = self._built()
+        self.config = self._build_config()
         self.on_change: OnChange | None = None
-        self.worked_out: Callable[[str], str | None] = lambda key: None
+        self.computed_default: Callable[[str], str | None] = lambda key: None
         """What holds for a setting without a value, where somebody else knows it."""
 
     async def settings(self) -> Settings:
-        return Settings(tuple(self._shown(key) for key in SETTINGS))
+        return Settings(tuple(self._describe_setting(key) for key in SETTINGS))
 
     async def setting(self, key: str) -> Setting:
-        known_key(key)
-        return self._shown(key)
+        require_setting_rule(key)
+        return self._describe_setting(key)
 
     async def set(self, key: str, value: str) -> Setting:
         """Write one setting; it is on disk on return, and counts above the command line's from now on.
@@ -62,8 +62,8 @@ class ConfigFile:
         Raises:
             DomainError: there is no such setting, it cannot have this value, or the file was spoilt.
         """
-        typed = parse_value(key, value)
-        changed = await self._change(key, typed)
+        parsed = parse_value(key, value)
+        changed = await self._change(key, parsed)
         return replace(changed, alerts=await self.backup_alerts()) if key == "backup_folder" else changed
 
     async def backup_alerts(self) -> tuple[Alert, ...]:
@@ -74,50 +74,53 @@ class ConfigFile:
 
     async def unset(self, key: str) -> Setting:
         """Put one setting back to its default, as `set`."""
-        known_key(key)
+        require_setting_rule(key)
         return await self._change(key, None)
 
-    def personal(self) -> dict[str, str | None]:
+    def personal_settings(self) -> dict[str, str | None]:
         """Return the person's settings as the file has them; None for a default."""
-        file = self._file
-        return {key: shown_value(parse_value(key, file[key])) if key in file else None for key in PERSONAL}
+        file_values = self._file_values
+        return {
+            key: format_value(parse_value(key, file_values[key])) if key in file_values else None
+            for key in PERSONAL_SETTINGS
+        }
 
-    def _built(self) -> Config:
-        return build(self._file | self._command_line)
+    def _build_config(self) -> Config:
+        return build_config(self._file_values | self._command_line)
 
-    def _shown(self, key: str) -> Setting:
+    def _describe_setting(self, key: str) -> Setting:
         rule = SETTINGS[key]
         value = getattr(self.config, key)
         source = (
             SettingSource.COMMAND_LINE
             if key in self._command_line
             else SettingSource.FILE
-            if key in self._file
+            if key in self._file_values
             else SettingSource.DEFAULT
         )
-        shown = (self.worked_out(key) or rule.default) if value is None else shown_value(value)
-        return Setting(key, shown, rule.default, source, rule.meaning, rule.needs_restart)
+        value_text = (self.computed_default(key) or rule.default) if value is None else format_value(value)
+        return Setting(key, value_text, rule.default, source, rule.description, rule.needs_restart)
 
     async def _change(self, key: str, value: object) -> Setting:
         async with self._lock:
-            self._file = await asyncio.to_thread(_rewrite, self._path, key, value)
+            self._file_values = await asyncio.to_thread(_write_setting, self._path, key, value)
             self._command_line.pop(key, None)
-            self.config = self._built()
+            self.config = self._build_config()
             if self.on_change is not None:
                 await self.on_change(self.config)
-        return self._shown(key)
+        return self._describe_setting(key)
 
 
-def _rewrite(path: Path, key: str, value: object) -> dict[str, str]:
+def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
     """Change one key of the file in place, by a new file and a rename; what the file then gives."""
     import tomlkit
 
-    read_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
+    read_config_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
     document = tomlkit.parse(path.read_text("utf-8")) if path.exists() else tomlkit.document()
     if value is None:
         document.pop(key, None)
     else:
-        document[key] = value if isinstance(value, bool | float) else shown_value(value)
+        document[key] = value if isinstance(value, bool | float) else format_value(value)
     # Through a symbolic link to its target: people keep their settings in a folder of their own.
     replace_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"), private=True)
-    return read_file(path)
+    return read_config_file(path)

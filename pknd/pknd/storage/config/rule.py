@@ -15,20 +15,20 @@ class SettingRule:
 
     parse: Callable[[str], Any]
     default: str
-    wanted: str
+    allowed_values: str
     example: str
-    meaning: str
+    description: str
     needs_restart: bool = False
     # What holds is worked out elsewhere (the profile's name, the volume's size).
-    open_ended: bool = False
+    has_computed_default: bool = False
 
 
-def number_within(least: float, most: float) -> Callable[[str], float]:
+def number_parser(minimum: float, maximum: float) -> Callable[[str], float]:
     """Make a parser of numbers between two others."""
 
     def parse(text: str) -> float:
         value = float(text)
-        if not (math.isfinite(value) and least <= value <= most):
+        if not (math.isfinite(value) and minimum <= value <= maximum):
             raise ValueError
         return value
 

@@ -29,19 +29,19 @@ from pknd.base.sizes import format_size, parse_size
 from pknd.base.version import release_numbers
 from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
 from pknd.storage.config.rank import RANK_SETTINGS
-from pknd.storage.config.rule import SettingRule, number_within
+from pknd.storage.config.rule import SettingRule, number_parser
 
 # A few settings; anything longer is not ours.
-CONFIG_BYTES = 64 * 1024
+MAX_CONFIG_BYTES = 64 * 1024
 DEFAULT_PORT = 7867
 ANY_PORT = "any"
 # The longest name in the DNS (RFC 1035).
-_HOST_CHARS = 253
+_MAX_HOST_CHARS = 253
 _GIB = 2**30
 # Without `max_disk`: a tenth of the volume within these.
-_AUTO_SHARE = 10
-_AUTO_LEAST = 2 * _GIB
-_AUTO_MOST = 20 * _GIB
+_AUTO_DISK_DIVISOR = 10
+_MIN_AUTO_DISK_BYTES = 2 * _GIB
+_MAX_AUTO_DISK_BYTES = 20 * _GIB
 # Below this not even the summaries of a team fit.
 _MIN_DISK_BYTES = 16 * 2**20
 # Below this a block takes longer than its receiver waits.
@@ -60,16 +60,16 @@ class BadConfig(DomainError):
 class BadValue(DomainError):
     """Value that a setting cannot have."""
 
-    def __init__(self, key: str, value: str, wanted: str) -> None:
+    def __init__(self, key: str, value: str, allowed_values: str) -> None:
         super().__init__(
             ErrorCode.BAD_VALUE,
             f"{key} cannot be {_without_password(key, value)!r}",
-            f"it may be {wanted}, as in: {SETTINGS[key].example}",
+            f"it may be {allowed_values}, as in: {SETTINGS[key].example}",
         )
 
 
 @value_class
-class Listen:
+class ListenAddress:
     """Address to listen on: `host` is an IP address, or None for all interfaces; port 0 is any free one."""
 
     host: str | None
@@ -85,7 +85,7 @@ class Config:
     """The settings in effect. `name` None: the profile keeps the name it has. `max_disk` in bytes."""
 
     name: str | None
-    listen: Listen
+    listen: ListenAddress
     public_address: str | None
     mdns: bool
     hidden: bool
@@ -143,88 +143,91 @@ class Config:
             half_life_days=self.rank_half_life,
         )
 
-    def disk_ceiling(self, home: Path) -> int:
+    def disk_limit(self, home: Path) -> int:
         """Return `max_disk`, or without one a tenth of the home's volume within 2 and 20 GiB; bytes."""
         if self.max_disk is not None:
             return self.max_disk
-        return min(max(shutil.disk_usage(home).total // _AUTO_SHARE, _AUTO_LEAST), _AUTO_MOST)
+        return min(
+            max(shutil.disk_usage(home).total // _AUTO_DISK_DIVISOR, _MIN_AUTO_DISK_BYTES),
+            _MAX_AUTO_DISK_BYTES,
+        )
 
 
-def _name(text: str) -> str:
+def _parse_name(text: str) -> str:
     name = " ".join(text.split())
     if not name or not name.isprintable() or len(name.encode("utf-8", "surrogatepass")) > NAME_BYTES:
         raise ValueError
     return name
 
 
-def _listen(text: str) -> Listen:
+def _parse_listen_address(text: str) -> ListenAddress:
     host, colon, port_text = text.strip().rpartition(":")
     if not colon or not port_text.isascii() or not port_text.isdigit() or int(port_text) > 65_535:
         raise ValueError
     if host in ("", "*"):
-        return Listen(None, int(port_text))
+        return ListenAddress(None, int(port_text))
     if host.lower() == "localhost":
-        return Listen("127.0.0.1", int(port_text))
+        return ListenAddress("127.0.0.1", int(port_text))
     if host.startswith("[") != host.endswith("]") or (":" in host and not host.startswith("[")):
         raise ValueError
-    return Listen(str(ipaddress.ip_address(host.strip("[]"))), int(port_text))
+    return ListenAddress(str(ipaddress.ip_address(host.strip("[]"))), int(port_text))
 
 
-def _port_or_any(text: str) -> str:
+def _parse_port_or_any(text: str) -> str:
     if text != ANY_PORT and not 1024 <= int(text) <= 65_535:
         raise ValueError
     return text
 
 
-def _public_address(text: str) -> str:
+def _parse_public_address(text: str) -> str:
     parts = urlsplit(f"//{text.strip()}")
     host, port = parts.hostname or "", DEFAULT_PORT if parts.port is None else parts.port
-    fits = len(host) <= _HOST_CHARS
+    fits = len(host) <= _MAX_HOST_CHARS
     if (
         parts.netloc != text.strip()
         or "@" in text
         or not (fits and may_dial_public_address(host, port, peer_host="::1"))
     ):
         raise ValueError
-    address = str(Listen(host, port))
+    address = str(ListenAddress(host, port))
     return address.rpartition(":")[0] if parts.port is None else address
 
 
-def _switch(text: str) -> bool:
+def _parse_bool(text: str) -> bool:
     return {"true": True, "on": True, "yes": True, "false": False, "off": False, "no": False}[text.lower()]
 
 
-def _one_of(*known: str) -> Callable[[str], str]:
+def _choice_parser(*choices: str) -> Callable[[str], str]:
     def parse(text: str) -> str:
-        if text not in known:
+        if text not in choices:
             raise ValueError
         return text
 
     return parse
 
 
-def _audience(text: str) -> str:
-    return text if is_circle_name(name_in(text) or "") else _one_of(*AUDIENCES)(text)
+def _parse_audience(text: str) -> str:
+    return text if is_circle_name(name_in(text) or "") else _choice_parser(*AUDIENCES)(text)
 
 
-def _folder(text: str) -> str:
+def _parse_folder(text: str) -> str:
     path = Path(text).expanduser()
     if not path.is_absolute() or not text.isprintable():
         raise ValueError
     return str(path)
 
 
-def _model(*named: str) -> Callable[[str], str]:
-    return lambda text: text.lower() if text.lower() in named else _folder(text)
+def _model_parser(*model_names: str) -> Callable[[str], str]:
+    return lambda text: text.lower() if text.lower() in model_names else _parse_folder(text)
 
 
-def _languages(text: str) -> tuple[str, ...]:
+def _parse_languages(text: str) -> tuple[str, ...]:
     if not (tags := text.replace(",", " ").split()):
         raise ValueError
     return tuple(map(language_tag, tags))
 
 
-def _proxy(text: str) -> str:
+def _parse_proxy(text: str) -> str:
     if text in ("system", "off"):
         return text
     address = text if "://" in text else f"http://{text}"
@@ -236,34 +239,39 @@ def _proxy(text: str) -> str:
     return address
 
 
-def _origin(text: str) -> str:
+def _parse_origin(text: str) -> str:
     """Write an address as browsers do in `Origin`."""
     parts = urlsplit((text if "://" in text else f"https://{text}").strip().lower())
     host = (parts.hostname or "").encode("idna").decode("ascii")
-    has_more = parts.path.strip("/") or parts.query or parts.fragment or "@" in parts.netloc
-    if parts.scheme != "https" or has_more or parts.port == 0 or not re.fullmatch(r"[a-z0-9_.-]+", host):
+    has_extra_parts = parts.path.strip("/") or parts.query or parts.fragment or "@" in parts.netloc
+    if (
+        parts.scheme != "https"
+        or has_extra_parts
+        or parts.port == 0
+        or not re.fullmatch(r"[a-z0-9_.-]+", host)
+    ):
         raise ValueError
     return f"https://{host}" + ("" if parts.port in (None, 443) else f":{parts.port}")
 
 
-def _domains(text: str) -> tuple[str, ...]:
+def _parse_domains(text: str) -> tuple[str, ...]:
     domains = tuple(word.strip("*.") for word in text.lower().replace(",", " ").split())
     if not domains or not all(re.fullmatch(r"[\w.-]+", domain) for domain in domains):
         raise ValueError
     return domains
 
 
-def _releases(text: str) -> tuple[str, ...]:
+def _parse_releases(text: str) -> tuple[str, ...]:
     releases = tuple(text.replace(",", " ").split())
     if not releases or not all(map(release_numbers, releases)):
         raise ValueError
     return releases
 
 
-def _size_from(least: int) -> Callable[[str], int]:
+def _size_parser(min_bytes: int) -> Callable[[str], int]:
     def parse(text: str) -> int:
         size = parse_size(text)
-        if not least <= size <= _MAX_DISK_BYTES:
+        if not min_bytes <= size <= _MAX_DISK_BYTES:
             raise ValueError
         return size
 
@@ -272,15 +280,15 @@ def _size_from(least: int) -> Callable[[str], int]:
 
 SETTINGS: dict[str, SettingRule] = {
     "name": SettingRule(
-        _name,
+        _parse_name,
         "the name of the profile",
         f"one line of at most {NAME_BYTES} bytes",
         'name = "Ada"',
         "The name that others see. It is a claim: they may call you something else.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "listen": SettingRule(
-        _listen,
+        _parse_listen_address,
         f"*:{DEFAULT_PORT}",
         "HOST:PORT; HOST is an IP address, localhost, or * for all interfaces",
         'listen = "127.0.0.1:7867"',
@@ -289,16 +297,16 @@ SETTINGS: dict[str, SettingRule] = {
         needs_restart=True,
     ),
     "public_address": SettingRule(
-        _public_address,
+        _parse_public_address,
         "none",
         "HOST or HOST:PORT; PORT is 443 or above 1023",
         'public_address = "pkn.example.org:7867"',
         "Address at which others reach this machine from anywhere. It goes into invitations, and friends and "
         "colleagues keep it. Without a port it means the one that pknd listens on.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "mdns": SettingRule(
-        _switch,
+        _parse_bool,
         "true",
         "true or false",
         "mdns = false",
@@ -306,14 +314,14 @@ SETTINGS: dict[str, SettingRule] = {
         needs_restart=True,
     ),
     "hidden": SettingRule(
-        _switch,
+        _parse_bool,
         "false",
         "true or false",
         "hidden = true",
         "Do not announce this machine, and answer only people whom you know or have invited.",
     ),
     "open_port": SettingRule(
-        _switch,
+        _parse_bool,
         "true",
         "true or false",
         "open_port = false",
@@ -322,7 +330,7 @@ SETTINGS: dict[str, SettingRule] = {
         "another machine. Set to true, it asks at once. It asks only while reach is direct.",
     ),
     "reach": SettingRule(
-        _one_of("direct", "relayed", "off"),
+        _choice_parser("direct", "relayed", "off"),
         "direct",
         "one of direct, relayed, off",
         'reach = "relayed"',
@@ -331,16 +339,16 @@ SETTINGS: dict[str, SettingRule] = {
         "and introduces nobody.",
     ),
     "give_leads": SettingRule(
-        _switch,
+        _parse_bool,
         "true; after an upgrade false, until you are asked",
         "true or false",
         "give_leads = false",
         "Name your friends who have public items to your friends, and to colleagues in small teams. "
         "They then keep those people's public summaries, and find them offline.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "helper": SettingRule(
-        _switch,
+        _parse_bool,
         "false",
         "true or false",
         "helper = true",
@@ -348,30 +356,30 @@ SETTINGS: dict[str, SettingRule] = {
         "the time when they are offline.",
     ),
     "relay_per_second": SettingRule(
-        _size_from(_MIN_RELAY_RATE),
+        _size_parser(_MIN_RELAY_RATE),
         "1 MiB, on a helper 8 MiB",
         "a size of at least 32 KiB",
         'relay_per_second = "4 MiB"',
         "Most bytes a second that this machine relays for one person.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "relay_per_day": SettingRule(
-        _size_from(0),
+        _size_parser(0),
         "1 GiB, on a helper 20 GiB",
         "a size",
         'relay_per_day = "5 GiB"',
         "Most bytes a day that this machine relays; one person gets half. With 0 it only introduces.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "default_audience": SettingRule(
-        _audience,
+        _parse_audience,
         "trusted",
         "one of " + ", ".join(AUDIENCES) + ", or a team while pknd runs",
         'default_audience = "public"',
         "Audience of an item for which you name none.",
     ),
     "keep_metadata": SettingRule(
-        _switch,
+        _parse_bool,
         "false",
         "true or false",
         "keep_metadata = true",
@@ -387,23 +395,23 @@ SETTINGS: dict[str, SettingRule] = {
         "It decides which other endings of a word are found.",
     ),
     "max_disk": SettingRule(
-        _size_from(_MIN_DISK_BYTES),
+        _size_parser(_MIN_DISK_BYTES),
         "a tenth of the volume, at least 2 GiB, at most 20 GiB",
         "a size of at least 16 MiB",
         'max_disk = "10 GiB"',
         "Maximum size of other people's items, with all indexes. Your own items do not count.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "backup_folder": SettingRule(
-        _folder,
+        _parse_folder,
         "no nightly backups",
         "the whole path of a folder",
         'backup_folder = "~/Nextcloud/backups"',
         "Folder for a nightly backup. The last 7 are kept.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "web": SettingRule(
-        _switch,
+        _parse_bool,
         "false",
         "true or false",
         "web = true",
@@ -412,41 +420,41 @@ SETTINGS: dict[str, SettingRule] = {
         needs_restart=True,
     ),
     "web_port": SettingRule(
-        _port_or_any,
+        _parse_port_or_any,
         "7868, or any free one if that is taken",
         "a port above 1023, or any",
         'web_port = "9000"',
         "Port of the web interface on this machine. Links that others copy for you expect the usual one.",
         needs_restart=True,
-        open_ended=True,
+        has_computed_default=True,
     ),
     "notifications": SettingRule(
-        _switch,
+        _parse_bool,
         "false",
         "true or false",
         "notifications = true",
         "Show this computer's notifications for mentions, replies, requests to read and the rest of your "
         "inbox. Left at its default, the browser asks you.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "outer_address": SettingRule(
-        _origin,
+        _parse_origin,
         "the address in the local network",
         "https://HOST or https://HOST:PORT, without a path",
         'outer_address = "https://pkn.example.org"',
         "Address at which phones reach the web interface through your own reverse proxy or VPN. "
         "They are paired and limited as in the local network.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "feed_hours": SettingRule(
-        number_within(0.1, 24 * 31),
+        number_parser(0.1, 24 * 31),
         "1",
         "a number of hours, at least 0.1",
         "feed_hours = 4",
         "Hours between two looks at a feed.",
     ),
     "feed_days": SettingRule(
-        number_within(1, 36_500),
+        number_parser(1, 36_500),
         "90",
         "a number of days, at least 1",
         "feed_days = 30",
@@ -454,7 +462,7 @@ SETTINGS: dict[str, SettingRule] = {
         "rated, edited or commented on it.",
     ),
     "meaning": SettingRule(
-        _model(OFF, *MODEL_BYTES),
+        _model_parser(OFF, *MODEL_BYTES),
         OFF,
         "off, english, multilingual, or the full path of a folder with a model",
         'meaning = "english"',
@@ -462,7 +470,7 @@ SETTINGS: dict[str, SettingRule] = {
         "multilingual (480 MB) from Hugging Face.",
     ),
     "recognise": SettingRule(
-        _one_of(recognition.OFF, recognition.MINE, recognition.TEAM),
+        _choice_parser(recognition.OFF, recognition.MINE, recognition.TEAM),
         recognition.OFF,
         "one of off, mine, team",
         'recognise = "mine"',
@@ -470,15 +478,15 @@ SETTINGS: dict[str, SettingRule] = {
         f"also all those of your teams. Then {recognition.READERS}.",
     ),
     "scan_languages": SettingRule(
-        _languages,
+        _parse_languages,
         "lang, and the languages of many of your texts",
         "languages with commas between them, such as en, de",
         'scan_languages = "en, de"',
         "Languages in which scans and screenshots are recognised. Each needs its pack for tesseract.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "speech_model": SettingRule(
-        _model(*recognition.MODEL_BYTES),
+        _model_parser(*recognition.MODEL_BYTES),
         "base",
         "tiny, base, small, or the full path of a folder with a Whisper model",
         'speech_model = "small"',
@@ -486,7 +494,7 @@ SETTINGS: dict[str, SettingRule] = {
         "tiny (154 MB), base (293 MB) or small (969 MB) from Hugging Face.",
     ),
     "proxy": SettingRule(
-        _proxy,
+        _parse_proxy,
         "system",
         "system, off, or the address of an HTTP proxy",
         'proxy = "http://proxy.example:3128"',
@@ -495,20 +503,20 @@ SETTINGS: dict[str, SettingRule] = {
         "or the system's settings. A daemon that starts at login lacks your shell's variables.",
     ),
     "intranet": SettingRule(
-        _domains,
+        _parse_domains,
         "no domains",
         "domains with commas between them",
         'intranet = "firm.example, lab.example"',
         "Domains of your own servers. Their names may lead into your private network, also without https.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     "skip_releases": SettingRule(
-        _releases,
+        _parse_releases,
         "no releases",
         "numbers of releases with commas between them",
         'skip_releases = "1.2.0, 1.2.1"',
         "Newer releases that pkn does not point out when a colleague has them.",
-        open_ended=True,
+        has_computed_default=True,
     ),
     **RANK_SETTINGS,
     "log_level": SettingRule(
@@ -521,7 +529,7 @@ SETTINGS: dict[str, SettingRule] = {
 }
 
 
-PERSONAL = (
+PERSONAL_SETTINGS = (
     "name",
     "default_audience",
     "keep_metadata",
@@ -534,7 +542,7 @@ PERSONAL = (
 """Settings that are the same on all machines of a person. The others belong to one machine."""
 
 
-def known_key(key: str) -> SettingRule:
+def require_setting_rule(key: str) -> SettingRule:
     """Find the rule of a setting.
 
     Raises:
@@ -542,13 +550,13 @@ def known_key(key: str) -> SettingRule:
     """
     rule = SETTINGS.get(key)
     if rule is None:
-        raise DomainError(ErrorCode.NO_SUCH_SETTING, f"there is no setting {key!r}", _nearest(key))
+        raise DomainError(ErrorCode.NO_SUCH_SETTING, f"there is no setting {key!r}", _suggest_setting(key))
     return rule
 
 
-def _nearest(key: str) -> str:
-    near = difflib.get_close_matches(key, SETTINGS, n=1, cutoff=0.5)
-    return f"did you mean {near[0]}?" if near else f"settings are {', '.join(SETTINGS)}"
+def _suggest_setting(key: str) -> str:
+    close_matches = difflib.get_close_matches(key, SETTINGS, n=1, cutoff=0.5)
+    return f"did you mean {close_matches[0]}?" if close_matches else f"settings are {', '.join(SETTINGS)}"
 
 
 def parse_value(key: str, text: str) -> Any:
@@ -557,11 +565,11 @@ def parse_value(key: str, text: str) -> Any:
     Raises:
         DomainError: there is no such setting, or it cannot have this value.
     """
-    rule = known_key(key)
+    rule = require_setting_rule(key)
     try:
         return rule.parse(text)
     except (ValueError, KeyError):
-        raise BadValue(key, text, rule.wanted) from None
+        raise BadValue(key, text, rule.allowed_values) from None
 
 
 def _without_password(key: str, text: str) -> str:
@@ -569,7 +577,7 @@ def _without_password(key: str, text: str) -> str:
     return re.sub(r"(?s)^(\w+://)?([^:]*):(?!//).*@", r"\1\2:***@", text) if key == "proxy" else text
 
 
-def shown_value(value: object) -> str:
+def format_value(value: object) -> str:
     """Write a value as a user would type it."""
     if isinstance(value, bool):
         return "true" if value else "false"
@@ -580,20 +588,20 @@ def shown_value(value: object) -> str:
     return format_size(value) if isinstance(value, int) else str(value)
 
 
-def build(texts: Mapping[str, str]) -> Config:
+def build_config(texts: Mapping[str, str]) -> Config:
     """Build the settings in effect from the texts that were given.
 
     Raises:
         DomainError: as for `parse_value`.
     """
     values: dict[str, Any] = {
-        key: None if rule.open_ended else rule.parse(rule.default) for key, rule in SETTINGS.items()
+        key: None if rule.has_computed_default else rule.parse(rule.default) for key, rule in SETTINGS.items()
     }
     values.update((key, parse_value(key, text)) for key, text in texts.items())
     return Config(**values)
 
 
-def read_file(path: Path) -> dict[str, str]:
+def read_config_file(path: Path) -> dict[str, str]:
     """Read the settings in `config.toml` as text; none if there is no file.
 
     Raises:
@@ -601,16 +609,16 @@ def read_file(path: Path) -> dict[str, str]:
     """
     try:
         with path.open("rb") as file:
-            raw = file.read(CONFIG_BYTES + 1)
+            raw = file.read(MAX_CONFIG_BYTES + 1)
     except FileNotFoundError:
         return {}
     except OSError as error:
         raise BadConfig(
             f"{path} cannot be read: {error.strerror}", "check its owner and permissions"
         ) from error
-    if len(raw) > CONFIG_BYTES:
+    if len(raw) > MAX_CONFIG_BYTES:
         raise BadConfig(
-            f"{path} is longer than {CONFIG_BYTES} bytes", "move it away, and set the values again"
+            f"{path} is longer than {MAX_CONFIG_BYTES} bytes", "move it away, and set the values again"
         )
     try:
         table = tomllib.loads(raw.decode("utf-8"))
@@ -619,10 +627,10 @@ def read_file(path: Path) -> dict[str, str]:
     texts: dict[str, str] = {}
     for key, value in table.items():
         if key not in SETTINGS:
-            raise BadConfig(f"{path} has an unknown setting {key!r}", _nearest(key))
+            raise BadConfig(f"{path} has an unknown setting {key!r}", _suggest_setting(key))
         if not isinstance(value, str | int | float):
             raise BadConfig(f"{path}: {key} has a value of the wrong type", f"write {SETTINGS[key].example}")
-        text = shown_value(value) if isinstance(value, bool) else str(value)
+        text = format_value(value) if isinstance(value, bool) else str(value)
         try:
             parse_value(key, text)
         except DomainError as error:

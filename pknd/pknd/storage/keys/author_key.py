@@ -9,16 +9,16 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
 from pknd.storage.keys.secrets import read_author_seed
-from pknd.storage.keys.words import seed_of_words
+from pknd.storage.keys.words import seed_from_words
 
 
-def author_key(folder: Path, author: AuthorId, words: str | None) -> Ed25519Key:
+def load_author_key(folder: Path, author: AuthorId, words: str | None) -> Ed25519Key:
     """Make the key of the recovery words, or without them read it from the disk.
 
     Raises:
         DomainError: the words are needed, wrong, or another person's.
     """
-    seed = read_author_seed(folder) if words is None else seed_of_words(words)
+    seed = read_author_seed(folder) if words is None else seed_from_words(words)
     if seed is None:
         raise DomainError(
             ErrorCode.WORDS_NEEDED,

@@ -10,20 +10,20 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Record
 from pknd.storage.keys.secrets import write_private
 
-_NAME = "device.record"
+_FILE_NAME = "device.record"
 
 
-def keep_device_record(folder: Path, block: bytes) -> None:
+def save_device_record(folder: Path, block: bytes) -> None:
     """Write the record beside the keys, unless it is there."""
-    path = folder / _NAME
+    path = folder / _FILE_NAME
     if not path.exists() or path.read_bytes() != block:
         write_private(path, block)
 
 
-def kept_device_record(folder: Path, author: AuthorId, device: DeviceId) -> Record | None:
+def read_device_record(folder: Path, author: AuthorId, device: DeviceId) -> Record | None:
     """Read the record; None where there is none, or it is damaged or another device's."""
     try:
-        record = decode_record((folder / _NAME).read_bytes())
+        record = decode_record((folder / _FILE_NAME).read_bytes())
         verify_record(record)
     except (OSError, RecordError, BadEncoding):
         return None

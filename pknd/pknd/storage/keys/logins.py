@@ -19,17 +19,17 @@ class Login:
     password: str = field(repr=False)
 
 
-def keep_login(folder: Path, address: str, login: Login | None) -> None:
+def save_login(folder: Path, address: str, login: Login | None) -> None:
     """Write the login for an address; None forgets it."""
     if login is None:
-        system.delete(_path(folder, address))
+        system.delete(_login_path(folder, address))
     else:
-        write_private(_path(folder, address), json.dumps([login.user, login.password]).encode())
+        write_private(_login_path(folder, address), json.dumps([login.user, login.password]).encode())
 
 
 def read_login(folder: Path, address: str) -> Login | None:
     try:
-        user, password = json.loads(_path(folder, address).read_bytes())
+        user, password = json.loads(_login_path(folder, address).read_bytes())
     except FileNotFoundError:
         return None
     except (OSError, ValueError, TypeError):
@@ -37,5 +37,5 @@ def read_login(folder: Path, address: str) -> Login | None:
     return Login(str(user), str(password))
 
 
-def _path(folder: Path, address: str) -> Path:
+def _login_path(folder: Path, address: str) -> Path:
     return folder / f"mailbox-{sha256(address.encode()).hexdigest()[:16]}.login"

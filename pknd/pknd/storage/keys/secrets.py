@@ -18,14 +18,20 @@ from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 
 SEED_BYTES = 32
-_AUTHOR_SECRET = "author.key"  # noqa: S105 - a file's name
-_AUTHOR_PUBLIC = "author.pub"
-_DEVICE_SECRET = "device.key"  # noqa: S105 - a file's name
-_DEVICE_RECORD = "device.record"
-_JOINING = "joining.key"
-_RECOVERING = "recovering"
-_BACKUP_PASSPHRASE = "backup.passphrase"  # noqa: S105 - a file's name
-KEY_FILES = (_DEVICE_SECRET, _AUTHOR_SECRET, _AUTHOR_PUBLIC, _DEVICE_RECORD, _BACKUP_PASSPHRASE)
+_AUTHOR_SECRET_FILE = "author.key"  # noqa: S105 - a file's name
+_AUTHOR_PUBLIC_FILE = "author.pub"
+_DEVICE_SECRET_FILE = "device.key"  # noqa: S105 - a file's name
+_DEVICE_RECORD_FILE = "device.record"
+_JOINING_SEED_FILE = "joining.key"
+_RECOVERY_MARKER_FILE = "recovering"
+_PASSPHRASE_FILE = "backup.passphrase"  # noqa: S105 - a file's name
+KEY_FILES = (
+    _DEVICE_SECRET_FILE,
+    _AUTHOR_SECRET_FILE,
+    _AUTHOR_PUBLIC_FILE,
+    _DEVICE_RECORD_FILE,
+    _PASSPHRASE_FILE,
+)
 """All that a backup takes along."""
 
 
@@ -60,8 +66,10 @@ def open_keys(
             of a home in use.
     """
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    secret, public, device = (folder / name for name in (_AUTHOR_SECRET, _AUTHOR_PUBLIC, _DEVICE_SECRET))
-    present = [path.name for path in (secret, public, device) if path.exists()]
+    secret, public, device = (
+        folder / name for name in (_AUTHOR_SECRET_FILE, _AUTHOR_PUBLIC_FILE, _DEVICE_SECRET_FILE)
+    )
+    existing_names = [path.name for path in (secret, public, device) if path.exists()]
     if in_use and not (secret.exists() or public.exists()):
         raise KeysUnusable(
             f"the keys of this home are missing in {folder}",
@@ -70,28 +78,28 @@ def open_keys(
                 NextStep(Step.RECOVER),
             ),
         )
-    if not present:
+    if not existing_names:
         # The device key first: a crash between the two leaves a state that is told from a lost author key.
-        _write(device, random_bytes(SEED_BYTES))
-        _write(secret, random_bytes(SEED_BYTES))
-        author_key = Ed25519Key.from_seed(_read(secret))
-        _write(public, author_key.public)
-        return Keys(AuthorId(author_key.public), Ed25519Key.from_seed(_read(device)), author_key), True
-    if present == [_DEVICE_SECRET]:
+        _write_key(device, random_bytes(SEED_BYTES))
+        _write_key(secret, random_bytes(SEED_BYTES))
+        author_key = Ed25519Key.from_seed(_read_key(secret))
+        _write_key(public, author_key.public)
+        return Keys(AuthorId(author_key.public), Ed25519Key.from_seed(_read_key(device)), author_key), True
+    if existing_names == [_DEVICE_SECRET_FILE]:
         # The first start ended before the author key was written; nothing was signed with this device key.
-        _write(secret, random_bytes(SEED_BYTES))
+        _write_key(secret, random_bytes(SEED_BYTES))
     if not device.exists():
         raise KeysUnusable(
             f"{device} is missing beside the author's key",
             "restore the keys folder from a backup of the home",
         )
-    author = Ed25519Key.from_seed(_read(secret)) if secret.exists() else None
+    author = Ed25519Key.from_seed(_read_key(secret)) if secret.exists() else None
     if author is not None and not public.exists():
-        _write(public, author.public)
-    known = _read(public)
-    if author is not None and author.public != known:
+        _write_key(public, author.public)
+    stored_public_key = _read_key(public)
+    if author is not None and author.public != stored_public_key:
         raise KeysUnusable(f"{secret} and {public} belong to two people", "restore both from one backup")
-    return Keys(AuthorId(known), Ed25519Key.from_seed(_read(device)), author), False
+    return Keys(AuthorId(stored_public_key), Ed25519Key.from_seed(_read_key(device)), author), False
 
 
 def recover_keys(
@@ -113,76 +121,78 @@ def recover_keys(
         KeysUnusable: the home is in use, or another person's. Nothing was changed.
     """
     public = Ed25519Key.from_seed(seed).public
-    known = known_author(folder)
-    if known is None and in_use:
-        known = None if owner is None else AuthorId(owner)
-    if known not in (None, public):
+    home_author = read_author_id(folder)
+    if home_author is None and in_use:
+        home_author = None if owner is None else AuthorId(owner)
+    if home_author not in (None, public):
         raise KeysUnusable(
             f"these words belong to another person than the home {folder.parent}",
             "name another home with --home",
         )
-    has_secret = (folder / _AUTHOR_SECRET).exists() or not is_recovering(folder)
-    has_keys = has_secret and all((folder / name).exists() for name in (_DEVICE_SECRET, _AUTHOR_PUBLIC))
-    if in_use and ((has_keys and not new_key) or known is None):
+    has_secret = (folder / _AUTHOR_SECRET_FILE).exists() or not is_recovering(folder)
+    has_keys = has_secret and all(
+        (folder / name).exists() for name in (_DEVICE_SECRET_FILE, _AUTHOR_PUBLIC_FILE)
+    )
+    if in_use and ((has_keys and not new_key) or home_author is None):
         raise KeysUnusable(
             f"{folder.parent} is in use and needs no recovery",
             Notice("or name another home with --home", NextStep(Step.START)),
         )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     # The secret last: a home without it says what is missing, and the words can be given again.
-    _write(folder / _AUTHOR_PUBLIC, public)
-    (folder / _RECOVERING).touch(mode=0o600)
-    if new_key or not (folder / _DEVICE_SECRET).exists():
-        _write(folder / _DEVICE_SECRET, random_bytes(SEED_BYTES))
-    _write(folder / _AUTHOR_SECRET, seed)
+    _write_key(folder / _AUTHOR_PUBLIC_FILE, public)
+    (folder / _RECOVERY_MARKER_FILE).touch(mode=0o600)
+    if new_key or not (folder / _DEVICE_SECRET_FILE).exists():
+        _write_key(folder / _DEVICE_SECRET_FILE, random_bytes(SEED_BYTES))
+    _write_key(folder / _AUTHOR_SECRET_FILE, seed)
 
 
-def joining_seed(folder: Path) -> bytes | None:
+def read_joining_seed(folder: Path) -> bytes | None:
     """Read the device seed of a join that got no answer."""
-    return _read(folder / _JOINING) if (folder / _JOINING).exists() else None
+    return _read_key(folder / _JOINING_SEED_FILE) if (folder / _JOINING_SEED_FILE).exists() else None
 
 
-def keep_joining_seed(folder: Path, seed: bytes | None) -> None:
+def save_joining_seed(folder: Path, seed: bytes | None) -> None:
     """Keep the seed of a device that asks to be admitted; None forgets it."""
     if seed is None:
-        (folder / _JOINING).unlink(missing_ok=True)
+        (folder / _JOINING_SEED_FILE).unlink(missing_ok=True)
         return
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    _write(folder / _JOINING, seed)
+    _write_key(folder / _JOINING_SEED_FILE, seed)
 
 
 def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None:
     """Make the kept seed this machine's key. It comes last, so that an interrupted join can be repeated."""
-    _write(folder / _AUTHOR_PUBLIC, author)
-    write_private(folder / _DEVICE_RECORD, device_record)
-    system.rename(folder / _JOINING, folder / _DEVICE_SECRET)
+    _write_key(folder / _AUTHOR_PUBLIC_FILE, author)
+    write_private(folder / _DEVICE_RECORD_FILE, device_record)
+    system.rename(folder / _JOINING_SEED_FILE, folder / _DEVICE_SECRET_FILE)
     system.sync_path(folder)
 
 
 def is_recovering(folder: Path) -> bool:
     """Whether the author's secret came from the words, and the person's own state has not come back yet."""
-    return (folder / _RECOVERING).exists()
+    return (folder / _RECOVERY_MARKER_FILE).exists()
 
 
 def end_recovery(folder: Path) -> None:
     """The own state is back: the author's secret leaves the disk again, since its words are on paper."""
-    if (folder / _AUTHOR_SECRET).exists():
+    if (folder / _AUTHOR_SECRET_FILE).exists():
         remove_author_secret(folder)
-    (folder / _RECOVERING).unlink(missing_ok=True)
+    (folder / _RECOVERY_MARKER_FILE).unlink(missing_ok=True)
     system.sync_path(folder)
 
 
-def known_author(folder: Path) -> AuthorId | None:
+def read_author_id(folder: Path) -> AuthorId | None:
     """The person whose keys lie in a folder."""
-    if (folder / _AUTHOR_PUBLIC).exists():
-        return AuthorId(_read(folder / _AUTHOR_PUBLIC))
+    if (folder / _AUTHOR_PUBLIC_FILE).exists():
+        return AuthorId(_read_key(folder / _AUTHOR_PUBLIC_FILE))
     seed = read_author_seed(folder)
     return None if seed is None else AuthorId(Ed25519Key.from_seed(seed).public)
 
 
 def remove_author_secret(folder: Path) -> None:
     """Take the author's secret off this machine: overwritten, unlinked, and the folder synced."""
-    path = folder / _AUTHOR_SECRET
+    path = folder / _AUTHOR_SECRET_FILE
     with path.open("r+b") as file:
         file.write(b"0" * path.stat().st_size)
         file.flush()
@@ -193,42 +203,42 @@ def remove_author_secret(folder: Path) -> None:
 
 def read_author_seed(folder: Path) -> bytes | None:
     """The author's seed while it lies on this machine, else None."""
-    path = folder / _AUTHOR_SECRET
-    return _read(path) if path.exists() else None
+    path = folder / _AUTHOR_SECRET_FILE
+    return _read_key(path) if path.exists() else None
 
 
 def read_device_key(folder: Path) -> Ed25519Key | None:
-    path = folder / _DEVICE_SECRET
-    return Ed25519Key.from_seed(_read(path)) if path.exists() else None
+    path = folder / _DEVICE_SECRET_FILE
+    return Ed25519Key.from_seed(_read_key(path)) if path.exists() else None
 
 
 def has_backup_passphrase(folder: Path) -> bool:
-    return (folder / _BACKUP_PASSPHRASE).exists()
+    return (folder / _PASSPHRASE_FILE).exists()
 
 
 def read_backup_passphrase(folder: Path) -> tuple[bytes, bytes] | None:
     """Salt and public key of the passphrase that opens backups too; the passphrase itself is nowhere."""
     try:
-        salt, public = (folder / _BACKUP_PASSPHRASE).read_text("ascii").split()
+        salt, public = (folder / _PASSPHRASE_FILE).read_text("ascii").split()
         return bytes.fromhex(salt), bytes.fromhex(public)
     except FileNotFoundError:
         return None
     except ValueError:
         raise KeysUnusable(
-            f"{folder / _BACKUP_PASSPHRASE} is damaged", "set the passphrase of your backups again"
+            f"{folder / _PASSPHRASE_FILE} is damaged", "set the passphrase of your backups again"
         ) from None
 
 
 def write_backup_passphrase(folder: Path, salt: bytes, public: bytes) -> None:
-    write_private(folder / _BACKUP_PASSPHRASE, f"{salt.hex()} {public.hex()}\n".encode())
+    write_private(folder / _PASSPHRASE_FILE, f"{salt.hex()} {public.hex()}\n".encode())
 
 
 def remove_backup_passphrase(folder: Path) -> None:
-    (folder / _BACKUP_PASSPHRASE).unlink(missing_ok=True)
+    (folder / _PASSPHRASE_FILE).unlink(missing_ok=True)
     system.sync_path(folder)
 
 
-def _read(path: Path) -> bytes:
+def _read_key(path: Path) -> bytes:
     try:
         with path.open("rb") as file:
             if path.suffix == ".key" and not system.is_private(path):
@@ -247,7 +257,7 @@ def _read(path: Path) -> bytes:
     return key
 
 
-def _write(path: Path, key: bytes) -> None:
+def _write_key(path: Path, key: bytes) -> None:
     write_private(path, key.hex().encode("ascii") + b"\n")
 
 

@@ -18,13 +18,13 @@ from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 from pknd.storage.keys.secrets import has_backup_passphrase, read_author_seed
 
-_SHOWN = "words-shown"
+_WORDS_SHOWN_FILE = "words-shown"
 """Note in the home that the user has seen the recovery words, without which a backup is useless."""
 # 6 words are 66 bits: nobody grinds a key that shows the same ones.
-FINGERPRINT_WORDS = 6
-RECOVERY_WORDS = 24
-_BITS_A_WORD = 11
-_TELLING = 4
+FINGERPRINT_WORD_COUNT = 6
+RECOVERY_WORD_COUNT = 24
+_BITS_PER_WORD = 11
+_UNIQUE_PREFIX_CHARS = 4
 _MAX_REPORTED_WORDS, _MAX_QUOTED_CHARS = 3, 20
 _PERSONALISATION = b"pkn fingerprint1"
 
@@ -37,35 +37,38 @@ class WrongWords(DomainError):
 
 
 @cache
-def _list() -> Mnemonic:
+def _mnemonic() -> Mnemonic:
     return Mnemonic("english")
 
 
 def recovery_words(seed: bytes) -> str:
     """The 24 words of a 32-byte seed (BIP 39 with its checksum; the entropy is the seed itself)."""
-    return str(_list().to_mnemonic(seed))
+    return str(_mnemonic().to_mnemonic(seed))
 
 
-def seed_of_words(words: str) -> bytes:
+def seed_from_words(words: str) -> bytes:
     """The seed of 24 recovery words, also as `recovery_words` prints them, with their numbers.
 
     Raises:
         WrongWords: a word is missing or not of the list, or the checksum is wrong.
     """
-    given = [word for word in words.lower().replace(",", " ").split() if not word.strip(".:").isdigit()]
-    known = _places()
-    wrong = [(place, word) for place, word in enumerate(given, 1) if word not in known]
-    if wrong:
+    typed_words = [word for word in words.lower().replace(",", " ").split() if not word.strip(".:").isdigit()]
+    valid_words = _valid_words()
+    unknown_words = [
+        (position, word) for position, word in enumerate(typed_words, 1) if word not in valid_words
+    ]
+    if unknown_words:
         raise WrongWords(
-            "; ".join(map(_unknown_word, wrong[:_MAX_REPORTED_WORDS])), "correct it and try again"
+            "; ".join(map(_describe_unknown_word, unknown_words[:_MAX_REPORTED_WORDS])),
+            "correct it and try again",
         )
-    if len(given) != RECOVERY_WORDS:
+    if len(typed_words) != RECOVERY_WORD_COUNT:
         raise WrongWords(
-            f"these are {len(given)} words, and recovery words are {RECOVERY_WORDS}",
+            f"these are {len(typed_words)} words, and recovery words are {RECOVERY_WORD_COUNT}",
             "compare them with your paper",
         )
     try:
-        return bytes(_list().to_entropy(given))
+        return bytes(_mnemonic().to_entropy(typed_words))
     except ValueError:
         raise WrongWords(
             "each word is in the list, but the 24 do not fit together",
@@ -73,23 +76,27 @@ def seed_of_words(words: str) -> bytes:
         ) from None
 
 
-def _unknown_word(wrong: tuple[int, str]) -> str:
-    place, word = wrong
+def _describe_unknown_word(numbered_word: tuple[int, str]) -> str:
+    position, word = numbered_word
     # No two words of the list begin with the same four letters.
-    near = [one for one in _list().wordlist if len(word) >= _TELLING and one.startswith(word[:_TELLING])]
-    near = near or get_close_matches(word, _list().wordlist, n=3, cutoff=0.6)
-    meant = f" (did you mean {' or '.join(near)}?)" if near else ""
-    return f'word {place}, "{word[:_MAX_QUOTED_CHARS]}", is not a recovery word{meant}'
+    suggestions = [
+        candidate
+        for candidate in _mnemonic().wordlist
+        if len(word) >= _UNIQUE_PREFIX_CHARS and candidate.startswith(word[:_UNIQUE_PREFIX_CHARS])
+    ]
+    suggestions = suggestions or get_close_matches(word, _mnemonic().wordlist, n=3, cutoff=0.6)
+    hint = f" (did you mean {' or '.join(suggestions)}?)" if suggestions else ""
+    return f'word {position}, "{word[:_MAX_QUOTED_CHARS]}", is not a recovery word{hint}'
 
 
 @cache
-def _places() -> frozenset[str]:
-    return frozenset(_list().wordlist)
+def _valid_words() -> frozenset[str]:
+    return frozenset(_mnemonic().wordlist)
 
 
 @cache
-def _word(index: int) -> str:
-    return str(_list().wordlist[index])
+def _word_at(index: int) -> str:
+    return str(_mnemonic().wordlist[index])
 
 
 def fingerprint(author: AuthorId) -> str:
@@ -99,28 +106,28 @@ def fingerprint(author: AuthorId) -> str:
     `pkn fingerprint1`, 11 bits a word, most significant first.
     """
     digest = blake2b(author, digest_size=32, person=_PERSONALISATION).digest()
-    number = int.from_bytes(digest, "big") >> (256 - FINGERPRINT_WORDS * _BITS_A_WORD)
+    number = int.from_bytes(digest, "big") >> (256 - FINGERPRINT_WORD_COUNT * _BITS_PER_WORD)
     indexes = [
-        (number >> (_BITS_A_WORD * place)) & (2**_BITS_A_WORD - 1)
-        for place in reversed(range(FINGERPRINT_WORDS))
+        (number >> (_BITS_PER_WORD * position)) & (2**_BITS_PER_WORD - 1)
+        for position in reversed(range(FINGERPRINT_WORD_COUNT))
     ]
-    return " ".join(_word(index) for index in indexes)
+    return " ".join(_word_at(index) for index in indexes)
 
 
-def note_words_shown(home: Path) -> None:
-    replace_file(home / _SHOWN, b"")
+def mark_words_shown(home: Path) -> None:
+    replace_file(home / _WORDS_SHOWN_FILE, b"")
 
 
-def note_words_typed(home: Path, secret: str, author: AuthorId | None) -> None:
+def mark_words_shown_if_typed(home: Path, secret: str, author: AuthorId | None) -> None:
     """Words that were typed are on paper. A passphrase or an invitation does not show that."""
     with suppress(DomainError):
-        if Ed25519Key.from_seed(seed_of_words(secret)).public == author:
-            note_words_shown(home)
+        if Ed25519Key.from_seed(seed_from_words(secret)).public == author:
+            mark_words_shown(home)
 
 
 def are_words_unseen(home: Path, keys: Path) -> bool:
     """Tell whether this disk may have the only copy of the words."""
-    return not (home / _SHOWN).exists() and read_author_seed(keys) is not None
+    return not (home / _WORDS_SHOWN_FILE).exists() and read_author_seed(keys) is not None
 
 
 def locked_backup_alerts(home: Path, keys: Path) -> list[Alert]:

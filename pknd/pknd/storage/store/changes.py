@@ -13,13 +13,13 @@ from pkn_protocol.caches import clear_text_caches
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
 from pknd.storage.store.settings import (
-    ASKS_TEAM,
     CIRCLE_CHOICE,
     DEVICE_NAME,
-    FORGOTTEN,
+    FORGOTTEN_CHANGE,
     OWNER_SQL,
-    SKIPPED,
-    WATCHED,
+    SENDS_QUERIES_TO_TEAM,
+    SHARED_WATCH,
+    SKIPPED_QUESTION,
 )
 
 
@@ -61,11 +61,14 @@ class Topic(IntEnum):
     DRAFTS = auto()
     """A draft has begun or ended, or has lost words by an erasure."""
     CONVERSATIONS = auto()
-    """A record came or went that may belong to a question's conversation. `Changes.touched` has its item."""
+    """A record came or went that may belong to a question's conversation.
+
+    `ChangeNotifier.conversation_items` has its item.
+    """
     OWN_STATE = auto()
     """Trust, keys, names or addresses, which the user's devices share."""
 
-    # No table holds the following. The service that holds each one calls `tell`.
+    # No table holds the following. The service that holds each one calls `notify`.
     PEOPLE = auto()
     """The view of people and circles was read again."""
     SETTINGS = auto()
@@ -83,15 +86,19 @@ class Topic(IntEnum):
     """Sync has taken a step, and may have caught up."""
 
 
-_TAKES_EFFECT = ("INSERT ON record", "UPDATE OF understood ON record")
+_RECORD_EFFECT_EVENTS = ("INSERT ON record", "UPDATE OF understood ON record")
 """A withheld record takes effect later than it is stored."""
-_IS_ITEM = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
-_IS_NEAR = "new.author IN (SELECT author FROM near)"
+_IS_ITEM_SQL = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
+_IS_NEAR_AUTHOR_SQL = "new.author IN (SELECT author FROM near)"
 _TRIGGERS: dict[Topic, tuple[str, ...]] = {
-    Topic.ITEMS: tuple(f"{act} WHEN {_IS_ITEM}" for act in _TAKES_EFFECT),
-    Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {OWNER_SQL}" for act in _TAKES_EFFECT),
-    Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
-    Topic.CIRCLE_RECORDS: tuple(f"{act} WHEN instr(new.audience, '/')" for act in _TAKES_EFFECT),
+    Topic.ITEMS: tuple(f"{event} WHEN {_IS_ITEM_SQL}" for event in _RECORD_EFFECT_EVENTS),
+    Topic.OWN_ITEMS: tuple(
+        f"{event} WHEN {_IS_ITEM_SQL} AND new.author = {OWNER_SQL}" for event in _RECORD_EFFECT_EVENTS
+    ),
+    Topic.REMARKS: tuple(
+        f"{event} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM_SQL})" for event in _RECORD_EFFECT_EVENTS
+    ),
+    Topic.CIRCLE_RECORDS: tuple(f"{event} WHEN instr(new.audience, '/')" for event in _RECORD_EFFECT_EVENTS),
     Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.REMOVALS: ("DELETE ON record",),
     Topic.ERASURES: ("DELETE ON record WHEN old.item NOT NULL", "INSERT ON erasure WHEN new.cid = x''"),
@@ -125,7 +132,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     ),
     Topic.CONVERSATIONS: ("INSERT ON touched",),
     Topic.OWN_STATE: (
-        *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
+        *(f"{event} ON {table}" for event in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
         "INSERT ON feed",
         "DELETE ON feed",
         "UPDATE ON feed WHEN (new.url, new.title) <> (old.url, old.title)",
@@ -134,65 +141,66 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         *(
             f"INSERT ON setting WHEN new.key GLOB '{family}*'"
             for family in (
-                ASKS_TEAM.key,
+                SENDS_QUERIES_TO_TEAM.key,
                 CIRCLE_CHOICE.key,
                 DEVICE_NAME.key,
-                FORGOTTEN.key,
-                SKIPPED.key,
-                WATCHED.key,
+                FORGOTTEN_CHANGE.key,
+                SKIPPED_QUESTION.key,
+                SHARED_WATCH.key,
             )
         ),
-        f"DELETE ON setting WHEN old.key GLOB '{WATCHED.key}*' OR old.key GLOB '{SKIPPED.key}*'",
-        f"INSERT ON peer WHEN {_IS_NEAR}",
-        f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR}",
+        f"DELETE ON setting WHEN old.key GLOB '{SHARED_WATCH.key}*' OR old.key GLOB "
+        f"'{SKIPPED_QUESTION.key}*'",
+        f"INSERT ON peer WHEN {_IS_NEAR_AUTHOR_SQL}",
+        f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR_AUTHOR_SQL}",
     ),
 }
 """The writes that change each topic. Their marks are part of the transaction, so a rollback undoes them."""
-_MISSED = (
+_MISSING_CONTENT_EVENTS = (
     "INSERT ON payload WHEN NOT new.complete",
     "UPDATE OF complete ON payload WHEN NOT new.complete",
     "UPDATE OF head, shown ON record WHEN new.head AND new.shown AND NOT (old.head AND old.shown)"
     " AND (SELECT NOT complete FROM payload WHERE record = new.rowid)",
 )
 """The writes after which a row's content may have to be fetched. A payload has its record's row."""
-_IN_CONVERSATION = (
+_IN_CONVERSATION_SQL = (
     "{0}.item NOT NULL AND ({0}.kind IN ('question', 'comment', 'retraction', 'drop', 'place')"
     " OR ({0}.kind IN ('note', 'file') AND {0}.audience IS NOT 'private'"
     " AND ({0}.is_derived OR ({0}.audience GLOB 'did:*' AND NOT instr({0}.audience, '/')))))"
 )
-_TOUCHING = {
-    **{f"{act} WHEN {_IN_CONVERSATION.format('new')}": "new.item" for act in _TAKES_EFFECT},
-    f"DELETE ON record WHEN {_IN_CONVERSATION.format('old')}": "old.item",
+_CONVERSATION_EVENTS = {
+    **{f"{event} WHEN {_IN_CONVERSATION_SQL.format('new')}": "new.item" for event in _RECORD_EFFECT_EVENTS},
+    f"DELETE ON record WHEN {_IN_CONVERSATION_SQL.format('old')}": "old.item",
     "INSERT ON moved": "new.old",
 }
 """The writes that may change a conversation, each with the id that it concerns."""
-MAX_TOUCHED = 4096
+MAX_CONVERSATION_ITEMS = 4096
 """A reader who finds this many ids has missed some."""
-FORGET_AGAIN_SECONDS = 60.0
+RECLEAR_CACHES_SECONDS = 60.0
 """Work that read words just before their erasure may cache them just after it."""
 
 
-class Changes:
+class ChangeNotifier:
     """The topics of one store. `collect` runs in the writer's thread, and all else in the event loop."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._committed: deque[Topic] = deque()
+        self._unannounced: deque[Topic] = deque()
         self._counts: Counter[Topic] = Counter()
         self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
-        self._forgetting: asyncio.TimerHandle | None = None
-        self.missed: deque[int] = deque()
+        self._cache_clear_timer: asyncio.TimerHandle | None = None
+        self.missing_content_rows: deque[int] = deque()
         """The rows behind `Topic.MISSING_CONTENTS`, until the fetcher takes them."""
         connection.execute("CREATE TEMP TABLE missed (record INTEGER)")
-        for number, write in enumerate(_MISSED):
+        for number, write in enumerate(_MISSING_CONTENT_EVENTS):
             connection.execute(
                 f"CREATE TEMP TRIGGER missed_{number} AFTER {write}"  # noqa: S608
                 " BEGIN INSERT INTO missed VALUES (new.rowid); END"
             )
-        self.touched: deque[bytes] = deque(maxlen=MAX_TOUCHED)
+        self.conversation_items: deque[bytes] = deque(maxlen=MAX_CONVERSATION_ITEMS)
         """The ids behind `Topic.CONVERSATIONS`, until the relay takes them."""
         connection.execute("CREATE TEMP TABLE touched (item BLOB)")
-        for number, (write, item) in enumerate(_TOUCHING.items()):
+        for number, (write, item) in enumerate(_CONVERSATION_EVENTS.items()):
             connection.execute(
                 f"CREATE TEMP TRIGGER touched_{number} AFTER {write}"  # noqa: S608
                 f" BEGIN INSERT INTO touched VALUES ({item}); END"
@@ -217,26 +225,32 @@ class Changes:
         """Count the changes of these topics since the store was opened."""
         return sum(self._counts[topic] for topic in topics)
 
-    def tell(self, topic: Topic) -> None:
+    def notify(self, topic: Topic) -> None:
         if topic is Topic.ERASURES:
             clear_text_caches()
             self.cancel_timer()
-            self._forgetting = asyncio.get_running_loop().call_later(FORGET_AGAIN_SECONDS, clear_text_caches)
+            self._cache_clear_timer = asyncio.get_running_loop().call_later(
+                RECLEAR_CACHES_SECONDS, clear_text_caches
+            )
         self._counts[topic] += 1
         for wakeup in self._wakeups[topic]:
             wakeup.set()
 
     def cancel_timer(self) -> None:
-        if self._forgetting is not None:
-            self._forgetting.cancel()
+        if self._cache_clear_timer is not None:
+            self._cache_clear_timer.cancel()
 
-    async def until(
-        self, is_so: Callable[[], Awaitable[bool] | bool], *topics: Topic, seconds: float, gather: float = 0
+    async def wait_until(
+        self,
+        condition: Callable[[], Awaitable[bool] | bool],
+        *topics: Topic,
+        seconds: float,
+        gather: float = 0,
     ) -> bool:
         """Test a condition now and after each change of the topics. Return whether it held in time."""
         wakeup, loop = self.wakeup(*topics), asyncio.get_running_loop()
         deadline = loop.time() + seconds
-        while not (answer if isinstance(answer := is_so(), bool) else await answer):
+        while not (answer if isinstance(answer := condition(), bool) else await answer):
             if loop.time() >= deadline:
                 return False
             await wakeup.wait(deadline - loop.time(), gather=gather)
@@ -244,17 +258,17 @@ class Changes:
 
     def collect(self, *, is_commit: bool) -> None:
         """Take the marks of the writes that have just ended."""
-        self.missed.extend(
+        self.missing_content_rows.extend(
             [row for (row,) in self._connection.execute("DELETE FROM missed RETURNING record")]
         )
         rows = self._connection.execute("UPDATE topic SET is_changed = 0 WHERE is_changed RETURNING number")
         topics = [Topic(number) for (number,) in rows]
         if Topic.CONVERSATIONS in topics:
             touched = self._connection.execute("DELETE FROM touched RETURNING item")
-            self.touched.extend({item for (item,) in touched})
-        self._committed.extend(topics + [Topic.COMMITS] * is_commit)
+            self.conversation_items.extend({item for (item,) in touched})
+        self._unannounced.extend(topics + [Topic.COMMITS] * is_commit)
 
     def announce(self) -> None:
         """Tell of the collected changes. This precedes the return of the writes that made them."""
-        while self._committed:
-            self.tell(self._committed.popleft())
+        while self._unannounced:
+            self.notify(self._unannounced.popleft())

@@ -14,12 +14,12 @@ from pkn_protocol.live.batches import MAX_DISCARDED_TABS, Clock, merge_clocks, r
 from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.storage.store.settings import DISCARDED
+from pknd.storage.store.settings import DISCARDED_BATCHES
 
 _ID_BYTES = 36
 
 
-class Standing(IntEnum):
+class DraftStatus(IntEnum):
     ALONE = 0
     """No other person has it."""
     SHARED = 1
@@ -32,14 +32,14 @@ class DraftRow:
     number: int
     item: Cid
     versions: tuple[Cid, ...]
-    standing: Standing
+    status: DraftStatus
     time: int
     clock: Clock
-    published: Clock
+    published_clock: Clock
     """The batches that a version has had, even one that is erased by now, or that the user has discarded."""
-    own: Clock
+    own_clock: Clock
     """The user's batches."""
-    drops: int | None = None
+    survived_drops: int | None = None
     """For a tree of release 0.4, the number of its page's drops that it has outlasted."""
 
 
@@ -52,24 +52,26 @@ def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow
     return [
         DraftRow(
             number,
-            Cid(of),
-            _ids(versions),
-            Standing(standing),
+            Cid(item_id),
+            _split_ids(versions),
+            DraftStatus(status),
             time,
             read_clock(clock),
             read_clock(published),
             read_clock(own),
             drops,
         )
-        for number, of, versions, standing, time, clock, published, own, drops in db.execute(query, (item,))
+        for number, item_id, versions, status, time, clock, published, own, drops in db.execute(
+            query, (item,)
+        )
     ]
 
 
-def _ids(data: bytes) -> tuple[Cid, ...]:
-    return tuple(Cid(data[at : at + _ID_BYTES]) for at in range(0, len(data), _ID_BYTES))
+def _split_ids(data: bytes) -> tuple[Cid, ...]:
+    return tuple(Cid(data[offset : offset + _ID_BYTES]) for offset in range(0, len(data), _ID_BYTES))
 
 
-def read_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
+def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
     messages = []
     for (entry,) in db.execute("SELECT entry FROM live_entry WHERE draft = ? ORDER BY position", (number,)):
         # A repair copies entries unchecked.
@@ -78,15 +80,15 @@ def read_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
     if not messages or not isinstance(messages[0], m.Begin):
         return None
     tree = StepTree(messages[0].start)
-    for run in messages:
-        if isinstance(run, m.Steps):
-            tree.add(run.parent, run.batches)
+    for message in messages:
+        if isinstance(message, m.Steps):
+            tree.add(message.parent, message.batches)
     return tree
 
 
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
     """Add entries to a draft, and return its number. The number 0 makes a new draft."""
-    number, values = row.number, (row.standing, row.time, write_clock(row.clock), write_clock(row.own))
+    number, values = row.number, (row.status, row.time, write_clock(row.clock), write_clock(row.own_clock))
     if not number:
         [number] = db.execute(
             "INSERT INTO live_draft (standing, time, clock, own, item, versions, published)"
@@ -106,20 +108,24 @@ def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) 
     return int(number)
 
 
-def note_published(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
+def mark_batches_published(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
     for row in draft_rows(db, item):
-        both = {tab: seq for tab, seq in merge_clocks((row.published, clock)).items() if tab in row.clock}
-        db.execute("UPDATE live_draft SET published = ? WHERE number = ?", (write_clock(both), row.number))
+        published = {
+            tab: seq for tab, seq in merge_clocks((row.published_clock, clock)).items() if tab in row.clock
+        }
+        db.execute(
+            "UPDATE live_draft SET published = ? WHERE number = ?", (write_clock(published), row.number)
+        )
 
 
 def discarded_batches(db: sqlite3.Connection, item: Cid) -> Clock:
-    return read_clock(DISCARDED.of(item).get(db) or b"")
+    return read_clock(DISCARDED_BATCHES.of(item).get(db) or b"")
 
 
-def note_discarded(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
+def mark_batches_discarded(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
     newest = list(merge_clocks((discarded_batches(db, item), clock)).items())[-MAX_DISCARDED_TABS:]
-    DISCARDED.of(item).put(db, write_clock(dict(newest)))
+    DISCARDED_BATCHES.of(item).put(db, write_clock(dict(newest)))
 
 
 def delete_drafts(db: sqlite3.Connection, numbers: Collection[int]) -> None:
-    db.executemany("DELETE FROM live_draft WHERE number = ?", [(one,) for one in numbers])
+    db.executemany("DELETE FROM live_draft WHERE number = ?", [(number,) for number in numbers])

@@ -10,13 +10,13 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pknd.base.errors import DomainError
 
-_NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
+_DISK_FULL_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 # Writes cut short by the volume, a quota or a limit on the size of files.
-_FULL_CODES = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
-_DAMAGED = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
+_DISK_FULL_CODES = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
+_DAMAGE_CODES = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 # Unreadable sectors. The rest of the file may still be writable.
-_BAD_SECTORS = frozenset({sqlite3.SQLITE_IOERR_READ, sqlite3.SQLITE_IOERR_CORRUPTFS})
-_UNREADABLE = frozenset(
+_BAD_SECTOR_CODES = frozenset({sqlite3.SQLITE_IOERR_READ, sqlite3.SQLITE_IOERR_CORRUPTFS})
+_UNREADABLE_CODES = frozenset(
     {sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM, sqlite3.SQLITE_IOERR}
 )
 
@@ -33,7 +33,7 @@ class StoreDamaged(DomainError):
         self.path = path
         self.problem = problem
 
-    def again(self) -> StoreDamaged:
+    def copy(self) -> StoreDamaged:
         """Copy the error for another caller, since raising one exception twice mixes tracebacks."""
         return StoreDamaged(self.path, self.problem)
 
@@ -50,11 +50,11 @@ class StoreReplaced(StoreDamaged):
             "keep sync programs away from that folder, restart pkn, and check your latest work",
         )
 
-    def again(self) -> StoreDamaged:
+    def copy(self) -> StoreDamaged:
         return StoreReplaced(self.path)
 
 
-class OtherDatabase(DomainError):
+class ForeignDatabase(DomainError):
     """The file belongs to another program."""
 
     def __init__(self, path: Path) -> None:
@@ -132,7 +132,7 @@ class DiskFull(DomainError):
         )
 
 
-class NothingStays(DomainError):
+class ReadBackFailed(DomainError):
     """A content cannot be read back, however often it is stored."""
 
     def __init__(self, path: Path) -> None:
@@ -143,20 +143,20 @@ class NothingStays(DomainError):
         )
 
 
-def translated(error: BaseException, path: Path) -> BaseException:
+def translate_error(error: BaseException, path: Path) -> BaseException:
     """Return the typed error for a failure of the database at `path`, or the same error if there is none."""
     if isinstance(error, OSError):
-        return DiskFull(path) if error.errno in _NO_ROOM else error
+        return DiskFull(path) if error.errno in _DISK_FULL_ERRNOS else error
     if not isinstance(error, sqlite3.Error):
         return error
     code = getattr(error, "sqlite_errorcode", None)
     if code is None:
         return error
-    primary = code & 0xFF
-    if code in _FULL_CODES or primary == sqlite3.SQLITE_FULL:
+    primary_code = code & 0xFF
+    if code in _DISK_FULL_CODES or primary_code == sqlite3.SQLITE_FULL:
         return DiskFull(path)
-    if primary in _DAMAGED or (code in _BAD_SECTORS and path.is_file()):
+    if primary_code in _DAMAGE_CODES or (code in _BAD_SECTOR_CODES and path.is_file()):
         return StoreDamaged(path, str(error))
-    if primary in _UNREADABLE:
+    if primary_code in _UNREADABLE_CODES:
         return StoreUnreadable(path, str(error))
     return error

@@ -37,12 +37,12 @@ def last_rollback(db: sqlite3.Connection) -> Rollback | None:
     return Rollback(**{**fields, "allowed": frozenset(fields["allowed"])})
 
 
-def note_rollback(db: sqlite3.Connection, rollback: Rollback) -> None:
+def save_rollback(db: sqlite3.Connection, rollback: Rollback) -> None:
     ROLLBACK.put(db, asdict(rollback) | {"allowed": sorted(rollback.allowed)})
 
 
-class Pause:
-    """The pause in a running daemon. Code that shares without an act of the user asks `holds` first."""
+class SharingPause:
+    """The pause in a running daemon. Code that shares without an act of the user asks `is_blocked` first."""
 
     def __init__(
         self, write: Callable[[Callable[[sqlite3.Connection], Rollback | None]], Awaitable[Rollback | None]]
@@ -52,41 +52,43 @@ class Pause:
         self._changed = asyncio.Event()
 
     @property
-    def is_on(self) -> bool:
+    def is_active(self) -> bool:
         return self.rollback is not None and not self.rollback.reviewed
 
-    def holds(self, what: str = "") -> bool:
-        """Tell whether an action must wait. `what` is as in `allow`."""
-        return self.rollback is not None and self.is_on and what not in self.rollback.allowed
+    def is_blocked(self, action: str = "") -> bool:
+        """Tell whether an action must wait. `action` is as in `allow`."""
+        return self.rollback is not None and self.is_active and action not in self.rollback.allowed
 
-    async def wait(self, what: str = "") -> None:
+    async def wait(self, action: str = "") -> None:
         """Wait until an action is allowed."""
-        while self.holds(what):
+        while self.is_blocked(action):
             await self._changed.wait()
 
     async def load(self, now: int) -> None:
         """Read the mark when the daemon starts."""
-        await self._change(lambda old: old and replace(old, time=old.time or now))
+        await self._update_rollback(lambda old: old and replace(old, time=old.time or now))
 
-    async def own_record_returned(self, time: int, *, now: int) -> None:
+    async def on_unknown_own_record(self, time: int, *, now: int) -> None:
         """Pause because this device signed a record at `time` and forgot it, unless the cause is known."""
-        await self._change(lambda old: old if old and time <= old.time else Rollback(COPY, 0, max(time, now)))
+        await self._update_rollback(
+            lambda old: old if old and time <= old.time else Rollback(COPY, 0, max(time, now))
+        )
 
-    async def allow(self, *things: str) -> bool:
+    async def allow(self, *actions: str) -> bool:
         """Exempt what the user has just asked for; return whether any of it was waiting."""
-        if not any(map(self.holds, things)):
+        if not any(map(self.is_blocked, actions)):
             return False
-        await self._change(lambda old: old and replace(old, allowed=old.allowed.union(things)))
+        await self._update_rollback(lambda old: old and replace(old, allowed=old.allowed.union(actions)))
         return True
 
     async def end(self) -> None:
-        await self._change(lambda old: old and replace(old, reviewed=True, allowed=frozenset()))
+        await self._update_rollback(lambda old: old and replace(old, reviewed=True, allowed=frozenset()))
 
-    async def _change(self, changed: Callable[[Rollback | None], Rollback | None]) -> None:
+    async def _update_rollback(self, update: Callable[[Rollback | None], Rollback | None]) -> None:
         def work(db: sqlite3.Connection) -> Rollback | None:
             old = last_rollback(db)
-            if (new := changed(old)) is not None and new != old:
-                note_rollback(db, new)
+            if (new := update(old)) is not None and new != old:
+                save_rollback(db, new)
             return new
 
         self.rollback = await self._write(work)

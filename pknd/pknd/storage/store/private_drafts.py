@@ -14,10 +14,10 @@ from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.drafts import delete_drafts, draft_rows
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.engine.erasure import schedule_erasure
 
 
-class Cause(StrEnum):
+class DraftCause(StrEnum):
     """The last thing that happened to a draft beside typing. Its editor says so."""
 
     TYPED = "typed"
@@ -38,7 +38,7 @@ class Cause(StrEnum):
 
 
 @value_class
-class Base:
+class DraftBase:
     """The versions that a draft began with. `content` is None if they went before pkn kept their text."""
 
     item: Cid
@@ -50,19 +50,19 @@ class Base:
 @value_class
 class PrivateDraft:
     id: str
-    base: Base | None
+    base: DraftBase | None
     """None for a new text."""
-    present: DraftContent
+    content: DraftContent
     time: int
-    cause: Cause = Cause.TYPED
-    late: tuple[Cid, ...] = ()
+    cause: DraftCause = DraftCause.TYPED
+    late_versions: tuple[Cid, ...] = ()
     """The user's late versions behind it. Done and Discard take them back."""
     place: str = "edit"
     """Its editor: "edit" or "suggest" for an item, or else an address."""
     fields: Mapping[str, str] = field(default_factory=dict)
     """The other fields of its form. `live` is the point that it has reached in a shared draft.
 
-    `origin` is the `base_text` of the earlier version, or the other page, that its text was copied from.
+    `origin` is the `encode_base` of the earlier version, or the other page, that its text was copied from.
     """
     stamp: str = ""
     """The tab that saved it last, and the number of that save."""
@@ -76,41 +76,45 @@ class DraftFile:
     """Whether it is published even if the text does not name it."""
 
 
-def base_text(base: Base) -> str:
+def encode_base(base: DraftBase) -> str:
     versions, content = list(map(cid_text, base.versions)), base.content and asdict(base.content)
-    return _json({"item": cid_text(base.item), "versions": versions, "level": base.level, "content": content})
+    return _to_json(
+        {"item": cid_text(base.item), "versions": versions, "level": base.level, "content": content}
+    )
 
 
-def read_base(text: str) -> Base:
-    """Read what `base_text` wrote. Raises ValueError for anything else."""
+def decode_base(text: str) -> DraftBase:
+    """Read what `encode_base` wrote. Raises ValueError for anything else."""
     match json.loads(text):
         case {"item": str(item), "versions": list(ids), "level": int(level), "content": content}:
-            versions = tuple(parse_cid(str(one)) for one in ids)
-            return Base(parse_cid(item), versions, level, None if content is None else _content(content))
+            versions = tuple(parse_cid(str(version_id)) for version_id in ids)
+            return DraftBase(
+                parse_cid(item), versions, level, None if content is None else _parse_content(content)
+            )
     raise ValueError("no start of a draft")
 
 
-def _content(given: Any) -> DraftContent:
-    match given:
+def _parse_content(parsed_json: Any) -> DraftContent:
+    match parsed_json:
         case {"title": str(title), "tags": list(tags), "text": str(text)}:
             return DraftContent(title, tuple(map(str, tags)), text)
     raise ValueError("no text of a draft")
 
 
-def _json(value: object) -> str:
+def _to_json(value: object) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
 def private_drafts(db: sqlite3.Connection, item: Cid | None = None) -> list[PrivateDraft]:
     """List the drafts of one item or of all, newest first."""
-    return _select(db, "?1 IS NULL" if item is None else "item = ?1", item)
+    return _select_drafts(db, "?1 IS NULL" if item is None else "item = ?1", item)
 
 
-def private_draft(db: sqlite3.Connection, name: str) -> PrivateDraft | None:
-    return next(iter(_select(db, "id = ?", name)), None)
+def private_draft(db: sqlite3.Connection, draft_id: str) -> PrivateDraft | None:
+    return next(iter(_select_drafts(db, "id = ?", draft_id)), None)
 
 
-def _select(db: sqlite3.Connection, condition: str, value: object) -> list[PrivateDraft]:
+def _select_drafts(db: sqlite3.Connection, condition: str, value: object) -> list[PrivateDraft]:
     rows = db.execute(
         "SELECT id, base, present, time, cause, late, place, fields, stamp FROM private_draft"  # noqa: S608
         f" WHERE {condition} ORDER BY time DESC, id",
@@ -118,17 +122,17 @@ def _select(db: sqlite3.Connection, condition: str, value: object) -> list[Priva
     )
     return [
         PrivateDraft(
-            name,
-            base and read_base(base),
-            _content(json.loads(present)),
+            draft_id,
+            base and decode_base(base),
+            _parse_content(json.loads(present)),
             time,
-            Cause(cause),
+            DraftCause(cause),
             tuple(map(parse_cid, late.split())),
             place,
             json.loads(fields),
             stamp,
         )
-        for name, base, present, time, cause, late, place, fields, stamp in rows
+        for draft_id, base, present, time, cause, late, place, fields, stamp in rows
     ]
 
 
@@ -143,67 +147,69 @@ def put_private_draft(db: sqlite3.Connection, draft: PrivateDraft) -> None:
             draft.base and draft.base.item,
             draft.time,
             draft.cause,
-            " ".join(map(cid_text, draft.late)),
+            " ".join(map(cid_text, draft.late_versions)),
             draft.place,
             draft.stamp,
-            _json(draft.fields),
-            draft.base and base_text(draft.base),
-            _json(asdict(draft.present)),
+            _to_json(draft.fields),
+            draft.base and encode_base(draft.base),
+            _to_json(asdict(draft.content)),
         ),
     )
 
 
-def delete_private_draft(db: sqlite3.Connection, name: str) -> None:
-    db.execute("DELETE FROM private_draft WHERE id = ?", (name,))
+def delete_private_draft(db: sqlite3.Connection, draft_id: str) -> None:
+    db.execute("DELETE FROM private_draft WHERE id = ?", (draft_id,))
 
 
-def clean_private_draft(db: sqlite3.Connection, name: str, clean: Callable[[str], str]) -> None:
+def erase_words_in_draft(db: sqlite3.Connection, draft_id: str, clean: Callable[[str], str]) -> None:
     """Erase words in a draft. The page's stored steps go too, and its open editors get the cleaned text."""
-    if (draft := private_draft(db, name)) is None:
+    if (draft := private_draft(db, draft_id)) is None:
         return
     if (base := draft.base) is not None:
         base = replace(base, content=base.content and base.content.cleaned(clean))
         delete_drafts(db, [row.number for row in draft_rows(db, base.item)])
     fields = {key: value for key, value in draft.fields.items() if key != "live"}
     fields |= {key: clean(fields[key]) for key in ("message", "folder") if key in fields}
-    present = draft.present.cleaned(clean)
-    stamp = f"{Cause.CLEANED}.{draft.time + crc32(present.full_text.encode())}"
+    content = draft.content.cleaned(clean)
+    stamp = f"{DraftCause.CLEANED}.{draft.time + crc32(content.full_text.encode())}"
     put_private_draft(
-        db, replace(draft, base=base, present=present, cause=Cause.CLEANED, fields=fields, stamp=stamp)
+        db, replace(draft, base=base, content=content, cause=DraftCause.CLEANED, fields=fields, stamp=stamp)
     )
-    erasure_needed(db)
+    schedule_erasure(db)
 
 
-def draft_files(db: sqlite3.Connection, draft: str) -> list[DraftFile]:
+def draft_files(db: sqlite3.Connection, draft_id: str) -> list[DraftFile]:
     query = "SELECT name, length(data), chosen FROM draft_file WHERE draft = ? ORDER BY rowid"
-    return [DraftFile(name, size, bool(chosen)) for name, size, chosen in db.execute(query, (draft,))]
+    return [DraftFile(name, size, bool(chosen)) for name, size, chosen in db.execute(query, (draft_id,))]
 
 
-def read_draft_file(db: sqlite3.Connection, draft: str, name: str) -> bytes | None:
-    row = db.execute("SELECT data FROM draft_file WHERE draft = ? AND name = ?", (draft, name)).fetchone()
+def read_draft_file(db: sqlite3.Connection, draft_id: str, name: str) -> bytes | None:
+    row = db.execute("SELECT data FROM draft_file WHERE draft = ? AND name = ?", (draft_id, name)).fetchone()
     return None if row is None else bytes(row[0])
 
 
-def put_draft_file(db: sqlite3.Connection, draft: str, name: str, data: bytes, *, is_chosen: bool) -> None:
-    db.execute("INSERT OR REPLACE INTO draft_file VALUES (?, ?, ?, ?)", (draft, name, is_chosen, data))
+def put_draft_file(db: sqlite3.Connection, draft_id: str, name: str, data: bytes, *, is_chosen: bool) -> None:
+    db.execute("INSERT OR REPLACE INTO draft_file VALUES (?, ?, ?, ?)", (draft_id, name, is_chosen, data))
 
 
-def move_draft_files(db: sqlite3.Connection, draft: str, to: str) -> None:
+def move_draft_files(db: sqlite3.Connection, draft_id: str, target_id: str) -> None:
     """Hand files to another draft, whose text need not name them."""
-    db.execute("UPDATE OR REPLACE draft_file SET draft = ?, chosen = 1 WHERE draft = ?", (to, draft))
+    db.execute(
+        "UPDATE OR REPLACE draft_file SET draft = ?, chosen = 1 WHERE draft = ?", (target_id, draft_id)
+    )
 
 
-def keep_draft_files(db: sqlite3.Connection, draft: str, names: Collection[str]) -> None:
+def retain_draft_files(db: sqlite3.Connection, draft_id: str, names: Collection[str]) -> None:
     """Delete all other files of a draft."""
     query = "DELETE FROM draft_file WHERE draft = ? AND name NOT IN (SELECT value FROM json_each(?))"
-    db.execute(query, (draft, _json(list(names))))
+    db.execute(query, (draft_id, _to_json(list(names))))
 
 
 def draft_ids(db: sqlite3.Connection) -> list[str]:
-    return [name for (name,) in db.execute("SELECT id FROM private_draft ORDER BY time")]
+    return [draft_id for (draft_id,) in db.execute("SELECT id FROM private_draft ORDER BY time")]
 
 
-def drafted_items(db: sqlite3.Connection) -> list[Cid]:
+def items_with_drafts(db: sqlite3.Connection) -> list[Cid]:
     """List the items with a private draft, a stored tree, or a file that was published early."""
     query = (
         "SELECT item FROM private_draft UNION SELECT item FROM live_draft UNION SELECT item FROM early_file"

@@ -14,39 +14,41 @@ from typing import Any, TypeVar
 T = TypeVar("T")
 MAX_VARIABLES = 8_000
 """Variables per statement. SQLite allows 32,766, and compiles this many in a millisecond."""
-_ROWS_A_STATEMENT = (256, 32, 4, 1)
+_BATCH_SIZES = (256, 32, 4, 1)
 """Few batch sizes, since each is compiled separately and cached with its last values."""
 
 
 def insert_rows(
-    db: sqlite3.Connection, into: str, width: int, rows: Sequence[Sequence[object]], *, then: str = ""
+    db: sqlite3.Connection, into: str, width: int, rows: Sequence[Sequence[object]], *, suffix: str = ""
 ) -> None:
     """Insert rows of `width` values each.
 
-    `into` is the statement up to its values (`INSERT OR IGNORE INTO tag (tag, record)`), `then` what follows
-    them.
+    `into` is the statement up to its values (`INSERT OR IGNORE INTO tag (tag, record)`), `suffix` what
+    follows them.
     """
-    one = f"({','.join('?' * width)})"
-    for part in _in_few_sizes(rows):
-        values = list(chain.from_iterable(part))
-        db.execute(f"{into} VALUES {','.join([one] * len(part))} {then}", values)
+    row_placeholders = f"({','.join('?' * width)})"
+    for batch in _fixed_size_batches(rows):
+        values = list(chain.from_iterable(batch))
+        db.execute(f"{into} VALUES {','.join([row_placeholders] * len(batch))} {suffix}", values)
 
 
-def insert_found(db: sqlite3.Connection, into: str, select: str, rows: Sequence[Sequence[object]]) -> None:
+def insert_from_values(
+    db: sqlite3.Connection, into: str, select: str, rows: Sequence[Sequence[object]]
+) -> None:
     """Insert the result of a query that sees `rows` as `found (column1, column2, …)`."""
-    select_found(db, f"{into} {select}", rows)
+    select_from_values(db, f"{into} {select}", rows)
 
 
-def select_found(
+def select_from_values(
     db: sqlite3.Connection, select: str, rows: Sequence[Sequence[object]], *parameters: object
 ) -> list[Any]:
     """Run a query that sees `rows` as `found (column1, column2, …)`, in batches."""
     selected = []
-    for part in _in_few_sizes(rows):
-        one = f"({','.join('?' * len(part[0]))})"
-        values = [*chain.from_iterable(part), *parameters]
+    for batch in _fixed_size_batches(rows):
+        row_placeholders = f"({','.join('?' * len(batch[0]))})"
+        values = [*chain.from_iterable(batch), *parameters]
         selected += db.execute(
-            f"WITH found AS (VALUES {','.join([one] * len(part))}) {select}", values
+            f"WITH found AS (VALUES {','.join([row_placeholders] * len(batch))}) {select}", values
         ).fetchall()
     return selected
 
@@ -55,19 +57,19 @@ def select_in(
     db: sqlite3.Connection, statement: str, values: Sequence[object]
 ) -> Iterator[tuple[object, ...]]:
     """Run a statement that ends in `IN` for all values."""
-    for part in parts(values, MAX_VARIABLES):
-        yield from db.execute(f"{statement} ({','.join('?' * len(part))})", part)
+    for batch in slice_into_batches(values, MAX_VARIABLES):
+        yield from db.execute(f"{statement} ({','.join('?' * len(batch))})", batch)
 
 
-def _in_few_sizes(rows: Sequence[T]) -> Iterator[Sequence[T]]:
+def _fixed_size_batches(rows: Sequence[T]) -> Iterator[Sequence[T]]:
     start = 0
-    for size in _ROWS_A_STATEMENT:
+    for size in _BATCH_SIZES:
         while start + size <= len(rows):
             yield rows[start : start + size]
             start += size
 
 
-def parts(values: Sequence[T], size: int) -> Iterator[Sequence[T]]:
+def slice_into_batches(values: Sequence[T], size: int) -> Iterator[Sequence[T]]:
     """Yield slices of at most `size`."""
     for start in range(0, len(values), size):
         yield values[start : start + size]

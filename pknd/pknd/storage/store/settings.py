@@ -13,7 +13,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 import cbor2
 
 T = TypeVar("T")
-_MEMBERS = "FROM setting WHERE key >= ?1 AND key < ?1 || char(0x10ffff)"
+_FAMILY_MEMBERS_SQL = "FROM setting WHERE key >= ?1 AND key < ?1 || char(0x10ffff)"
 
 
 class Codec(NamedTuple, Generic[T]):
@@ -28,8 +28,8 @@ JSON = Codec[Any](lambda value: json.dumps(value).encode(), json.loads)
 CBOR = Codec[Any](cbor2.dumps, cbor2.loads)
 
 
-def _flag(true: bytes) -> Codec[bool]:
-    return Codec(lambda is_set: true if is_set else b"", true.__eq__)
+def _flag_codec(true_bytes: bytes) -> Codec[bool]:
+    return Codec(lambda is_set: true_bytes if is_set else b"", true_bytes.__eq__)
 
 
 class Setting(NamedTuple, Generic[T]):
@@ -56,11 +56,11 @@ class Setting(NamedTuple, Generic[T]):
 
     def members(self, db: sqlite3.Connection) -> dict[str, T]:
         """Read all settings whose keys begin with this one, by the rest of their keys."""
-        rows = db.execute(f"SELECT key, value {_MEMBERS}", (self.key,))
+        rows = db.execute(f"SELECT key, value {_FAMILY_MEMBERS_SQL}", (self.key,))
         return {key.removeprefix(self.key): self.codec.decode(value) for key, value in rows}
 
     def has_members(self, db: sqlite3.Connection) -> bool:
-        return db.execute(f"SELECT 1 {_MEMBERS} LIMIT 1", (self.key,)).fetchone() is not None
+        return db.execute(f"SELECT 1 {_FAMILY_MEMBERS_SQL} LIMIT 1", (self.key,)).fetchone() is not None
 
 
 # The home
@@ -70,62 +70,82 @@ DEVICE = Setting("device", BYTES)  # this machine's device key
 OWN_KEY = Setting("own-key:", BYTES)  # by device, empty: this home has had that key
 DEVICE_NAME = Setting("device-name:", TEXT)  # by device
 OWN_STATE = Setting("own-state", BYTES)  # the digest of the state in the last recovery records
-STATES_READ = Setting("own-states-read", BYTES)  # the first bytes of the ids of recovery records read
-STATE_CAME_BACK = Setting("own-state-came-back", DIGITS)  # the time of the last restoration
+RECOVERY_RECORDS_READ = Setting(
+    "own-states-read", BYTES
+)  # the first bytes of the ids of recovery records read
+OWN_STATE_RESTORED_AT = Setting("own-state-came-back", DIGITS)  # the time of the last restoration
 ROLLBACK = Setting("rollback", JSON)  # the last restore or repair
 NIGHTLY_BACKUP = Setting("nightly-backup", JSON)  # the folder and time of the last one
-REACH = Setting("reach", JSON)  # ways to friends and colleagues
+PEER_REACHABILITY = Setting("reach", JSON)  # ways to friends and colleagues
 
 # The web interface
 WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))
-WEB_RESTORED = Setting("web:restored", BYTES)
-DEFAULTS_TOLD = Setting("web:defaults-told", BYTES)  # empty: the user has read what strangers see
-LEADS_TOLD = Setting("web:leads-told", BYTES)  # empty: the user has read that partners learn of friends
+WEB_RESTORE_REPORT = Setting("web:restored", BYTES)
+DEFAULTS_NOTICE_READ = Setting("web:defaults-told", BYTES)  # empty: the user has read what strangers see
+LEADS_NOTICE_READ = Setting(
+    "web:leads-told", BYTES
+)  # empty: the user has read that partners learn of friends
 WEB_SECRET = Setting("web:secret", BYTES)
-NAMED_IN_PAGE = Setting("web:asks-name", _flag(b"1"))  # the home began without a name, and so a profile
-SHELF = Setting("shelf", CBOR)  # favourites and recent pages
-DISCARDED = Setting("discarded:", BYTES)  # by item: the clock of the batches that the user has discarded
+STARTED_WITHOUT_NAME = Setting(
+    "web:asks-name", _flag_codec(b"1")
+)  # the home began without a name, and so a profile
+FAVOURITES_AND_RECENT = Setting("shelf", CBOR)  # favourites and recent pages
+DISCARDED_BATCHES = Setting(
+    "discarded:", BYTES
+)  # by item: the clock of the batches that the user has discarded
 
 # People
 ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if no other table shows them
 CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user typed last
-GRANTED = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
-SPARE_AT_CUT = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
+GRANTED_DEVICES = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
+SPARE_BYTES_AT_FLOOR = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
 LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
 
 # Circles
-CIRCLE_CHOICE = Setting("circle:", _flag(b"in"))  # by circle: whether the user wants to be in it
-ASKS_TEAM = Setting("searches:", _flag(b"1"))  # by team: whether the user's queries go to its members
-TEAM_OF_TWO = Setting("pair:", _flag(b"1"))  # by team: an introduction made it
+CIRCLE_CHOICE = Setting("circle:", _flag_codec(b"in"))  # by circle: whether the user wants to be in it
+SENDS_QUERIES_TO_TEAM = Setting(
+    "searches:", _flag_codec(b"1")
+)  # by team: whether the user's queries go to its members
+TEAM_OF_TWO = Setting("pair:", _flag_codec(b"1"))  # by team: an introduction made it
 OFFERED_TEAM = Setting("offered:", BYTES)  # by such a team, until its offer ends: the offer's enclosure
-ACCEPTED_OFFER = Setting("accepted-offer:", _flag(b"1"))  # by a link's pin: it came as an introduction
-CONTINUED = Setting("continued:", BYTES)  # by circle: the root that the user follows
-ANSWERED = Setting("answered:", _flag(b"1"))  # by root: the user has answered the offer to continue
-COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full
-CORRECTED = Setting("corrected:", DIGITS)  # by circle: the latest time of a roster that was signed again
-GIVEN_UP = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
-LEAVING = Setting("leaving:", TEXT)  # by team: the seats that the user has left
+ACCEPTED_OFFER = Setting("accepted-offer:", _flag_codec(b"1"))  # by a link's pin: it came as an introduction
+CONTINUATION_ROOT = Setting("continued:", BYTES)  # by circle: the root that the user follows
+CONTINUATION_ANSWERED = Setting(
+    "answered:", _flag_codec(b"1")
+)  # by root: the user has answered the offer to continue
+FULLY_SYNCED_AT = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full
+ROSTER_CORRECTED_AT = Setting(
+    "corrected:", DIGITS
+)  # by circle: the latest time of a roster that was signed again
+LEFT_ROSTER_SEAT = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
+LEFT_TEAM_SEATS = Setting("leaving:", TEXT)  # by team: the seats that the user has left
 MAILBOX_OFF = Setting("mailbox-off:", TEXT)  # by team: the hint of the mailbox that the user does without
 MAILBOX_STATUS = Setting("findings:", CBOR)  # by mailbox: what its last rounds found
 UNREAD_WORK = Setting("unread:", CBOR)  # by mailbox: circle, id, author, kind, item and title of each record
 LOST_DEVICE = Setting("lost:", JSON)  # by device: the times of its loss and removal
-RETURNING = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo
+RETURN_REQUEST = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo
 READER_TAGS = Setting("reader:", BYTES)  # by circle and reader: the tags of earlier epochs
-CONFIRMED = Setting("confirmed:", BYTES)  # by a removal's change, empty: another member has it
-FORGOTTEN = Setting("forgotten:", TEXT)  # by a change that the user chose to forget: its circle
+CONFIRMED_REMOVAL = Setting("confirmed:", BYTES)  # by a removal's change, empty: another member has it
+FORGOTTEN_CHANGE = Setting("forgotten:", TEXT)  # by a change that the user chose to forget: its circle
 STALE_REMOVALS = Setting("stale:", JSON)  # by author: their refused removals in all circles
-REFUSERS = Setting("refusers:", _flag(b"1"))  # by circle's bytes and person: they refused the last changes
+REFUSING_MEMBERS = Setting(
+    "refusers:", _flag_codec(b"1")
+)  # by circle's bytes and person: they refused the last changes
 
 # News and search
 ENTRIES_COUNTED = Setting("entries-counted", DIGITS)  # the `seq` through which news have counted entries
-NEWS_LOOKED = Setting("news-looked", DIGITS)  # when news were last marked as seen
-NOTIFIED = Setting("notified:", CBOR)  # by screen: hashes of the inbox entries that it has notified of
-WATCHED = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it
+NEWS_SEEN_AT = Setting("news-looked", DIGITS)  # when news were last marked as seen
+NOTIFIED_ENTRIES = Setting(
+    "notified:", CBOR
+)  # by screen: hashes of the inbox entries that it has notified of
+SHARED_WATCH = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it
 COPIED_ANSWER = Setting("copied-answer:", BYTES)  # by referral and version: the version, once passed back
 DELETED_ANSWER = Setting("deleted-answer:", BYTES)  # by name, empty: a person deleted its copy
 COPY_NAME = Setting("copy-name:", BYTES)  # by item and original: the name of the user's copy there
-ENCLOSED = Setting("enclosed:", BYTES)  # by an own enclosure whose comment was here: that comment's item
-SKIPPED = Setting("skipped:", _flag(b"1"))  # by question: the user has said "Not me"
+ENCLOSURE_ITEM = Setting(
+    "enclosed:", BYTES
+)  # by an own enclosure whose comment was here: that comment's item
+SKIPPED_QUESTION = Setting("skipped:", _flag_codec(b"1"))  # by question: the user has said "Not me"
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
 MODEL_OFFERED = Setting("model-offered", BYTES)  # the question whose page has the offer; empty: it is over
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
@@ -136,7 +156,7 @@ RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empt
 DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted
 LEFT_ITEM = Setting("left-item:", BYTES)  # by item: the path of its file, which is now another item
 IGNORED_ITEM = Setting("ignored-item:", BYTES)  # by item, empty: the user knows that its file is left out
-STANDALONE_ITEM = Setting("standalone-item:", _flag(b"1"))  # by item: a file published on its own
+STANDALONE_ITEM = Setting("standalone-item:", _flag_codec(b"1"))  # by item: a file published on its own
 WITHDRAWN_ITEM = Setting("withdrawn-item:", BYTES)  # by item, empty: taken from its readers by hand
 SAVED_CONTENT = Setting("saved-content:", JSON)  # by hash and item: audience, item and fingerprint
 SAVED_VERSIONS = Setting("saved-versions:", JSON)  # by item: the versions last saved as a file
@@ -144,8 +164,12 @@ FOLDER_PAGES = Setting("folder-pages:", BYTES)  # by followed folder, empty: its
 IMPORT_TOP = Setting("import-top:", JSON)  # by a folder's hash: its audience and place in the tree
 APPLIED_CONTENTS = Setting("contents:", BYTES)  # by item: the order that its table of contents last gave
 APPLIED_NAVIGATION = Setting("navigation:", BYTES)  # by first item, or a folder's hash: the same of a site
-IMPORTED_COMMENT = Setting("imported-comment:", _flag(b"1"))  # by a hash of item and comment
+IMPORTED_COMMENT = Setting("imported-comment:", _flag_codec(b"1"))  # by a hash of item and comment
 FORMER_ADDRESSES = Setting("former-addresses", JSON)  # the web addresses of imported wikis
-RESPELLED = Setting("sources-respelled", BYTES)  # empty: the sources of earlier programs are up to date
+SOURCES_MIGRATED = Setting(
+    "sources-respelled", BYTES
+)  # empty: the sources of earlier programs are up to date
 CONVERTS_SINCE = Setting("converts-since:0.5", DIGITS)  # these converters' first import; rename with them
-MISREAD = Setting("misread", JSON)  # versions that an earlier program shared by mistake, with the faults
+MISREAD_VERSIONS = Setting(
+    "misread", JSON
+)  # versions that an earlier program shared by mistake, with the faults

@@ -20,9 +20,9 @@ from pknd.base import (
 )
 from pknd.base.tasks import note_failure
 from pknd.base.threads import release_free_memory
-from pknd.storage.store.changes import Changes, Topic
+from pknd.storage.store.changes import ChangeNotifier, Topic
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, backup_is_due, remove_unfinished_backups
+from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, is_backup_due, remove_unfinished_backups
 from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.database import (
     ALWAYS_CHECKED_BYTES,
@@ -31,29 +31,29 @@ from pknd.storage.store.engine.database import (
     open_database,
 )
 from pknd.storage.store.engine.erasure import IDLE_SECONDS, Eraser
-from pknd.storage.store.engine.maintenance import Closing, Maintenance
+from pknd.storage.store.engine.maintenance import Maintenance, StoreClosing
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.readers import ReaderPool
 from pknd.storage.store.engine.writer import GroupWriter
-from pknd.storage.store.errors import StoreReplaced, translated
+from pknd.storage.store.errors import StoreReplaced, translate_error
 from pknd.storage.store.index import index
-from pknd.storage.store.pause import Pause
-from pknd.storage.store.records.kept import saved_items
+from pknd.storage.store.pause import SharingPause
+from pknd.storage.store.records.kept_records import saved_items
 from pknd.storage.store.records.row_feed import RowFeed
-from pknd.storage.store.records.versions import refresh_stale
+from pknd.storage.store.records.versions import refresh_stale_items
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 
 BLOCKS_NAME = "blocks"
-TIDY_SECONDS = 0.02
+TIDY_PAUSE_SECONDS = 0.02
 """Pause between steps of tidying the index while the writer is idle."""
-AT_ONCE_BYTES = 64 * 1024 * 1024
+MAX_AWAITED_ERASURE_BYTES = 64 * 1024 * 1024
 """Up to this database size, a retracting command waits for erasure."""
-_KEEP_SECONDS = 3.0
-ERASE_SECONDS = 20.0
+_SAVE_WORDS_WAIT_SECONDS = 3.0
+ERASURE_TIMEOUT_SECONDS = 20.0
 """Longest wait for erasure."""
-_MANY_CHANGES = 4_000
+_CHANGES_BEFORE_RELEASE = 4_000
 """The rows that the last batch of a long sync changes. A save with hundreds of links stays below."""
 
 
@@ -64,7 +64,7 @@ class Store:
         self,
         home: Path,
         connection: sqlite3.Connection,
-        checked_bytes: int,
+        max_checked_bytes: int,
         now: Callable[[], int],
         monotonic: Callable[[], float],
     ) -> None:
@@ -76,35 +76,35 @@ class Store:
         remove_unfinished_backups(home)
         self._connection = connection
         self._corruption = CorruptionState(self.path)
-        self._pages = PageFile(self.path)
-        self._maintenance = Maintenance(self.path, self._pages, self._corruption, now)
+        self._page_file = PageFile(self.path)
+        self._maintenance = Maintenance(self.path, self._page_file, self._corruption, now)
         self._readers = ReaderPool(self.path, self._corruption)
         self._eraser = Eraser(
             connection,
             self.path,
             self.files,
-            self._pages,
+            self._page_file,
             self._corruption,
             self._maintenance,
             monotonic,
         )
         self.rows = RowFeed(connection)
-        self.changes = Changes(connection)
-        self.pause = Pause(self.write)
-        self._daily: Future[Path] | None = None
-        self._checked_bytes = checked_bytes
-        self._looked: Future[None] | None = None
+        self.changes = ChangeNotifier(connection)
+        self.pause = SharingPause(self.write)
+        self._automatic_backup: Future[Path] | None = None
+        self._max_checked_bytes = max_checked_bytes
+        self._initial_check: Future[None] | None = None
         self._closed = False
-        self._swept = -BACKUP_INTERVAL_MS
-        self._release_at = _MANY_CHANGES
+        self._last_sweep_ms = -BACKUP_INTERVAL_MS
+        self._release_at_changes = _CHANGES_BEFORE_RELEASE
         self._writer = GroupWriter(
             connection,
             self._corruption,
             before_commit=self._before_commit,
-            undone=self.rows.failed,
-            after_commit=self._committed,
+            on_rollback=self.rows.after_rollback,
+            after_commit=self._after_commit,
             announce=self.changes.announce,
-            when_idle=self._when_idle,
+            on_idle=self._on_idle,
         )
 
     @classmethod
@@ -112,23 +112,23 @@ class Store:
         cls,
         home: Path,
         *,
-        checked_bytes: int = ALWAYS_CHECKED_BYTES,
+        max_checked_bytes: int = ALWAYS_CHECKED_BYTES,
         now: Callable[[], int] = machine.now,
         monotonic: Callable[[], float] = machine.monotonic,
     ) -> Store:
         """Open or create a home's store. This blocks, so call it before the loop has work.
 
-        A database up to `checked_bytes` is checked now, and a larger one by `look_through`. Raises
+        A database up to `max_checked_bytes` is checked now, and a larger one by `start_damage_check`. Raises
         StoreDamaged, StoreTooNew, StoreUnreadable or DiskFull.
         """
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
-        connection = open_database(home / DATABASE_NAME, checked_bytes=checked_bytes, now=now)
+        connection = open_database(home / DATABASE_NAME, max_checked_bytes=max_checked_bytes, now=now)
         try:
-            return cls(home, connection, checked_bytes, now, monotonic)
+            return cls(home, connection, max_checked_bytes, now, monotonic)
         except BaseException as error:
             connection.close()
             if isinstance(error, sqlite3.Error | OSError):
-                raise translated(error, home / DATABASE_NAME) from error
+                raise translate_error(error, home / DATABASE_NAME) from error
             raise
 
     async def write(self, work: Work[T], *, large: bool = False, quiet: bool = False) -> T:
@@ -149,19 +149,19 @@ class Store:
             raise RuntimeError("the store is closed")
         return await self._readers.read(work)
 
-    def read_now(self, work: Work[T]) -> T:
+    def read_blocking(self, work: Work[T]) -> T:
         """Like `read`, but in the calling thread, which must be off the event loop."""
-        return self._readers.read_now(work)
+        return self._readers.read_blocking(work)
 
-    def look_through(self) -> None:
+    def start_damage_check(self) -> None:
         """Start checking a database that was too large to check on opening."""
-        if self._pages.size > self._checked_bytes:
-            self._looked = self._maintenance.look_through()
+        if self._page_file.size > self._max_checked_bytes:
+            self._initial_check = self._maintenance.start_damage_check()
 
-    async def looked(self) -> None:
-        """Wait for the first second or two of `look_through`."""
-        if self._looked is not None:
-            await asyncio.wrap_future(self._looked)
+    async def wait_for_initial_check(self) -> None:
+        """Wait for the first second or two of `start_damage_check`."""
+        if self._initial_check is not None:
+            await asyncio.wrap_future(self._initial_check)
 
     @property
     def is_damaged(self) -> bool:
@@ -176,8 +176,8 @@ class Store:
     def problems(self) -> tuple[str, ...]:
         """Problems that the user must always see, each with its next step."""
         damage = self._corruption.damage
-        found = (None if damage is None else damage.line(), self._eraser.problem)
-        return tuple(problem for problem in found if problem is not None)
+        candidates = (None if damage is None else damage.line(), self._eraser.problem)
+        return tuple(problem for problem in candidates if problem is not None)
 
     async def erase_traces(self) -> bool:
         """Erase retracted data from all files of the home, and tell whether that finished.
@@ -186,18 +186,18 @@ class Store:
         it. Other people's deletions wait for their turn in any case.
         """
         # The library needs a moment to pick the user's own words from an erased item.
-        await self.changes.until(
-            lambda: self.read(lambda db: not saved_items(db)), Topic.COMMITS, seconds=_KEEP_SECONDS
+        await self.changes.wait_until(
+            lambda: self.read(lambda db: not saved_items(db)), Topic.COMMITS, seconds=_SAVE_WORDS_WAIT_SECONDS
         )
         loop = asyncio.get_running_loop()
-        deadline = loop.time() + ERASE_SECONDS
+        deadline = loop.time() + ERASURE_TIMEOUT_SECONDS
         while loop.time() < deadline:
-            pause = await self._writer.write(lambda _: self._eraser.step(), alone=True)
-            if pause is None:
-                return await self._writer.write(lambda _: self._eraser.is_done, alone=True)
-            if self._pages.size > AT_ONCE_BYTES:
+            delay = await self._writer.write(lambda _: self._eraser.step(), outside_transaction=True)
+            if delay is None:
+                return await self._writer.write(lambda _: self._eraser.is_done, outside_transaction=True)
+            if self._page_file.size > MAX_AWAITED_ERASURE_BYTES:
                 return False
-            await asyncio.sleep(pause)
+            await asyncio.sleep(delay)
         return False
 
     async def back_up(self) -> Path:
@@ -216,15 +216,15 @@ class Store:
 
         def tidy(_: sqlite3.Connection) -> None:
             # This lists all block files.
-            if abs(now - self._swept) >= BACKUP_INTERVAL_MS:
+            if abs(now - self._last_sweep_ms) >= BACKUP_INTERVAL_MS:
                 self._eraser.remove_stray_files()
-                self._swept = now
+                self._last_sweep_ms = now
             self._eraser.retry()
 
         try:
-            await self._writer.write(tidy, alone=True)
+            await self._writer.write(tidy, outside_transaction=True)
             await self.erase_traces()
-            if await asyncio.to_thread(backup_is_due, self.home, now=now, size=self._pages.size):
+            if await asyncio.to_thread(is_backup_due, self.home, now=now, size=self._page_file.size):
                 await self.back_up()
         except Exception as error:
             log.event("store.maintenance_failed", LogLevel.WARNING, error=str(error))
@@ -244,56 +244,58 @@ class Store:
         self._readers.close()
         self.files.close()
         self._connection.close()
-        self._pages.close()
+        self._page_file.close()
 
     def _before_commit(self) -> None:
-        refresh_stale(self._connection)
+        refresh_stale_items(self._connection)
         self.rows.before_commit()
 
-    def _committed(self, is_commit: bool) -> float | None:
+    def _after_commit(self, is_commit: bool) -> float | None:
         self.rows.after_commit()
         self.changes.collect(is_commit=is_commit)
         return IDLE_SECONDS
 
-    def _when_idle(self) -> float | None:
+    def _on_idle(self) -> float | None:
         """Erase, then tidy the index, in small steps so that writes need not wait."""
         try:
             if self._eraser.is_due:
-                return self._eraser.step() or TIDY_SECONDS
+                return self._eraser.step() or TIDY_PAUSE_SECONDS
             if not index.is_tidy(self._connection):
                 with self._connection:
                     self._connection.execute("BEGIN IMMEDIATE")
-                    index.tidy_some(self._connection)
-                return TIDY_SECONDS
-            self._back_up_growth()
+                    index.tidy_one_step(self._connection)
+                return TIDY_PAUSE_SECONDS
+            self._back_up_if_due()
             self._release_memory()
-            return self._eraser.due_in
+            return self._eraser.seconds_until_due
         except (sqlite3.Error, OSError) as error:
             # The postings stay searchable, and the next write triggers a retry.
-            told = self._corruption.translated(error)
-            log.event("store.tidying_failed", LogLevel.WARNING, error=str(told))
+            typed_error = self._corruption.translate_error(error)
+            log.event("store.tidying_failed", LogLevel.WARNING, error=str(typed_error))
         return None
 
     def _release_memory(self) -> None:
         """Give back the memory that an import or a long sync has taken."""
-        if self._connection.total_changes >= self._release_at:
-            self._release_at = self._connection.total_changes + _MANY_CHANGES
+        if self._connection.total_changes >= self._release_at_changes:
+            self._release_at_changes = self._connection.total_changes + _CHANGES_BEFORE_RELEASE
             empty_caches(self._connection)
             self._readers.release_memory()
             release_free_memory()
 
-    def _back_up_growth(self) -> None:
+    def _back_up_if_due(self) -> None:
         """Back up after the first items and after an import, without waiting a day."""
-        if self._daily is not None and (not self._daily.done() or self._daily.exception() is not None):
+        if self._automatic_backup is not None and (
+            not self._automatic_backup.done() or self._automatic_backup.exception() is not None
+        ):
             # After a failure only `maintain` retries.
             return
         has_items = self._connection.execute("SELECT 1 FROM document LIMIT 1").fetchone() is not None
-        if has_items and backup_is_due(self.home, now=self._now(), size=self._pages.size):
-            self._daily = self._maintenance.back_up()
-            self._daily.add_done_callback(_log_failure)
+        if has_items and is_backup_due(self.home, now=self._now(), size=self._page_file.size):
+            self._automatic_backup = self._maintenance.back_up()
+            self._automatic_backup.add_done_callback(_log_backup_failure)
 
 
-def _log_failure(made: Future[Path]) -> None:
-    error = made.exception()
-    if error is not None and not isinstance(error, Closing):
+def _log_backup_failure(backup: Future[Path]) -> None:
+    error = backup.exception()
+    if error is not None and not isinstance(error, StoreClosing):
         log.event("store.backup_failed", LogLevel.WARNING, error=str(error))

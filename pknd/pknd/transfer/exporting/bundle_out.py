@@ -33,10 +33,15 @@ from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import get, get_row, standing_of, travelling_about
+from pknd.storage.store.records.lookup import (
+    get_by_rowid,
+    get_record,
+    outgoing_records_of,
+    standing_records_of,
+)
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.social.circles import epochs_of, latest_grants
-from pknd.storage.store.social.people import device_record
+from pknd.storage.store.social.people import device_record_id
 from pknd.transfer.exporting.contents import MissingContents
 from pknd.transfer.exporting.last_copies import bundle_holds_more
 from pknd.transfer.exporting.layout import Exported, chosen, described
@@ -105,7 +110,7 @@ class BundleExport:
         for held in chosen(db, wanted, self._people.view, now=self._env.now()):
             if held.scope and held.scope not in scopes:
                 continue
-            if request.since is None or travelling_about(
+            if request.since is None or outgoing_records_of(
                 db, held.record.item_id, scopes=scopes, since=request.since
             ):
                 found.append(held.rowid)
@@ -133,11 +138,11 @@ class _Bundle:
 
     def begin(self) -> None:
         """Write the header, whose root is the device that packs, and who the user is."""
-        self._env.store.read_now(self._begin)
+        self._env.store.read_blocking(self._begin)
 
     def _begin(self, db: sqlite3.Connection) -> None:
-        device = device_record(db, self._env.keys.device)
-        if device is None or get(db, device) is None:
+        device = device_record_id(db, self._env.keys.device)
+        if device is None or get_record(db, device) is None:
             raise LookupError("the device's own record is not in the store")
         self._file.write(header_bytes([device]))
         self._introduce(db, self._env.keys.author)
@@ -155,24 +160,26 @@ class _Bundle:
 
     def add(self, rows: Sequence[int], contents: Sequence[int]) -> None:
         """Write the records about some items, and then the contents of some versions."""
-        self._env.store.read_now(partial(self._add_records, rows=rows))
+        self._env.store.read_blocking(partial(self._add_records, rows=rows))
         for row in contents:
             if row not in self._missing:
-                self._env.store.read_now(partial(self._add_content, row=row))
+                self._env.store.read_blocking(partial(self._add_content, row=row))
 
     def _introduce(self, db: sqlite3.Connection, author: AuthorId) -> None:
         """Write what has to be known of an author, before their first record."""
         if author not in self._authors:
             self._authors.add(author)
-            for record in standing_of(db, author):
+            for record in standing_records_of(db, author):
                 self._write(record.id, record.block)
 
     def _add_records(self, db: sqlite3.Connection, rows: Sequence[int]) -> None:
         for row in rows:
-            held = get_row(db, row)
+            held = get_by_rowid(db, row)
             if held is None:
                 continue
-            for record in travelling_about(db, held.record.item_id, scopes=self._scopes, since=self._since):
+            for record in outgoing_records_of(
+                db, held.record.item_id, scopes=self._scopes, since=self._since
+            ):
                 self._introduce(db, record.author)
                 self._write(record.id, record.block)
 
@@ -181,7 +188,7 @@ class _Bundle:
         self.records += 1
 
     def _add_content(self, db: sqlite3.Connection, row: int) -> None:
-        held = get_row(db, row)
+        held = get_by_rowid(db, row)
         if held is None or not isinstance(item := held.record.body, Item) or item.payload is None:
             return
         if held.record.time < self._since:
@@ -224,7 +231,9 @@ def _check(path: Path) -> None:
 
 def _contents_of(db: sqlite3.Connection, rows: Sequence[int], scopes: Collection[bytes]) -> list[Exported]:
     """List the versions whose contents a receiver needs to see the same text: the heads and their bases."""
-    states = [state_of(db, held.record.item_id) for row in rows if (held := get_row(db, row)) is not None]
+    states = [
+        state_of(db, held.record.item_id) for row in rows if (held := get_by_rowid(db, row)) is not None
+    ]
     needed = dict.fromkeys(
         cid for one in states for cid in (*one.heads, *versions_in_plan(one.text_merge.plan))
     )

@@ -17,7 +17,7 @@ from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current_text
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.layout import Exported
@@ -80,7 +80,7 @@ class MissingContents:
         self.notes += [FileNote(one.title, said[0].lower() + said[1:-1]) for said in notes if said]
 
     async def _fetch(self, one: Exported) -> None:
-        held = await self._env.store.read(lambda db: get_row(db, one.row))
+        held = await self._env.store.read(lambda db: get_by_rowid(db, one.row))
         problem = "no connected computer has its content"
         if held is not None:
             try:

@@ -21,9 +21,9 @@ from pknd.library.contents.hidden_comments import insertions_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original
+from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original_error
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.lookup import get, time_of
+from pknd.storage.store.records.lookup import get_record, time_of
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.social.circles import epoch_of
@@ -55,11 +55,11 @@ class LastCopies:
             version, author = cid_text(record.id), did_key(record.author)
             return replace(noted, version=version, author=author, expires=record.expires, private=private)
 
-        return self._env.store.read_now(work)
+        return self._env.store.read_blocking(work)
 
     def adopted(self, path: Path, noted: NotedFile) -> NotedFile:
         """Note that the user has imported a file. If it was a last copy, it belongs to the new item."""
-        source = self._env.store.read_now(lambda db: source_at(db, path))
+        source = self._env.store.read_blocking(lambda db: source_at(db, path))
         if source is None or self._public or not path.exists():
             return noted
         if self.is_last(path, noted, rewritten=True):
@@ -69,7 +69,7 @@ class LastCopies:
     def is_last(self, path: Path, noted: NotedFile, *, rewritten: bool) -> bool:
         """Tell whether the home lacks what a file has. `rewritten`: the export has its item's content."""
         try:
-            return self._env.store.read_now(lambda db: self._is_last(db, path, noted, rewritten))
+            return self._env.store.read_blocking(lambda db: self._is_last(db, path, noted, rewritten))
         except BadId:
             return True
 
@@ -81,7 +81,7 @@ class LastCopies:
         if noted.version is not None:
             if not _is_known(db, parse_cid(noted.version)):
                 return True
-            exported = get(db, parse_cid(noted.version)) if noted.private else None
+            exported = get_record(db, parse_cid(noted.version)) if noted.private else None
             if exported is not None and last_rollback(db) and not _has_private_part(db, exported.record):
                 return True
         elif last_rollback(db) is not None and path.lstat().st_mtime_ns // 1_000_000 > held.record.time:
@@ -89,7 +89,7 @@ class LastCopies:
             return True
         if rewritten or getattr(held.record.body, "payload", None) is None:
             return False
-        return not is_complete(db, held.rowid) or lost_original(db, held.rowid) is not None
+        return not is_complete(db, held.rowid) or lost_original_error(db, held.rowid) is not None
 
     def _is_given_up(self, db: sqlite3.Connection, item: Cid, noted: NotedFile) -> bool:
         """Tell whether an item was retracted, has expired, or is by a blocked person."""

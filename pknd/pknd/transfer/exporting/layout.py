@@ -22,7 +22,7 @@ from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import outermost_folders
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, StoredRecord, listed, versions
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items, stored_versions
 from pknd.storage.store.records.places import Place, place_of
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.imports import import_roots
@@ -81,9 +81,11 @@ def chosen(
     person = None if request.everybody else view.me
     if request.author is not None:
         person = find_person(db, view, request.author)
-    wanted = Filter(clean_tags(request.tags), None, request.kind, request.since, audience, now, carried=True)
+    wanted = ItemFilter(
+        clean_tags(request.tags), None, request.kind, request.since, audience, now, in_transit=True
+    )
     seen = set[Cid]()
-    for held in _all(db, replace(wanted, owner=person, once=True)):
+    for held in _all(db, replace(wanted, owner=person, one_per_item=True)):
         seen.add(held.record.item_id)
         yield held
     # Any current version may have the tag or the author.
@@ -95,9 +97,9 @@ def chosen(
                 yield lead
 
 
-def _all(db: sqlite3.Connection, wanted: Filter) -> Iterator[StoredRecord]:
+def _all(db: sqlite3.Connection, wanted: ItemFilter) -> Iterator[StoredRecord]:
     before: tuple[int, int] | None = None
-    while batch := listed(db, wanted, limit=_BATCH, before=before):
+    while batch := list_items(db, wanted, limit=_BATCH, before=before):
         yield from batch
         before = (batch[-1].record.time, batch[-1].rowid)
 
@@ -185,7 +187,7 @@ def lay_out(
 
 
 def _is_here(db: sqlite3.Connection, item: Cid) -> bool:
-    return any(version.head for version in versions(db, item))
+    return any(version.head for version in stored_versions(db, item))
 
 
 def described(db: sqlite3.Connection, held: StoredRecord, source: Source | None = None) -> Exported:

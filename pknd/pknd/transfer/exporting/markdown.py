@@ -38,9 +38,9 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import StoredRecord, get_row, versions
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, stored_versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
@@ -80,7 +80,7 @@ class MarkdownExport:
         last = await asyncio.to_thread(folder.last_copy_paths)
         others = CoWritten(folder.earlier)
         layout = await asyncio.to_thread(
-            store.read_now, partial(self._lay_out, request, view, folder, last, others)
+            store.read_blocking, partial(self._lay_out, request, view, folder, last, others)
         )
         items = list(layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
@@ -121,15 +121,17 @@ class MarkdownExport:
     ) -> None:
         store, item, unshown = self._env.store, body_of(held.record), absent.unshown.get(one.row, "")
         if has_fields(one):
-            data = store.read_now(
+            data = store.read_blocking(
                 partial(self._text, one=one, held=held, layout=layout, view=view, unshown=unshown)
             )
             folder.write(one.path, one.item, data, time=one.time)
-        elif joined := store.read_now(lambda db: merged_text(db, store.files, held)):
-            data = store.read_now(lambda db: joined.with_hidden_comments(db, store.files, view.me)).encode()
+        elif joined := store.read_blocking(lambda db: merged_text(db, store.files, held)):
+            data = store.read_blocking(
+                lambda db: joined.with_hidden_comments(db, store.files, view.me)
+            ).encode()
             folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
         elif item.payload is not None and (
-            hidden := store.read_now(lambda db: insertions_of(db, held.record))
+            hidden := store.read_blocking(lambda db: insertions_of(db, held.record))
         ):
             data = inserted(b"".join(pieces(store, item.payload)), hidden)
             folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
@@ -212,7 +214,7 @@ async def write_items(
 
 
 def _version(store: Store, one: Exported) -> StoredRecord:
-    held = store.read_now(lambda db: get_row(db, one.row))
+    held = store.read_blocking(lambda db: get_by_rowid(db, one.row))
     if held is None or not isinstance(held.record.body, Item):
         raise LookupError("it was deleted meanwhile")
     return held
@@ -237,7 +239,7 @@ def shared_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -
     if joined := merged_text(db, files, held):
         text, records = joined.text, [version.record for version in reversed(joined.versions)]
     elif (payload := body_of(held.record).payload) is not None:
-        text = read_whole(db, files, payload).decode("utf-8", "replace")
+        text = read_payload(db, files, payload).decode("utf-8", "replace")
     meant = {href: cid for record in records for href, cid in targets_in(db, record, text).items()}
     return SharedText(text, joined, meant, (*linked_ids(db, held.record), *meant.values()))
 
@@ -247,7 +249,7 @@ def _may_name(db: sqlite3.Connection, held: StoredRecord, text: str, target: Cid
     if cid_text(target) not in text:
         return True
     readers = held.record.audience or PUBLIC
-    return not any(widens(one.record.audience or PUBLIC, readers) for one in versions(db, target))
+    return not any(widens(one.record.audience or PUBLIC, readers) for one in stored_versions(db, target))
 
 
 def _fields(one: Exported, held: StoredRecord, item: Item, view: PeopleView) -> NotedFields:
@@ -282,7 +284,7 @@ def _remark_parts(
     said = remarks_on(db, item, now=now)
     if said.comments:
         yield "## Comments"
-        held = {one.record.id for one in versions(db, item)}
+        held = {one.record.id for one in stored_versions(db, item)}
         for one in describe_comments(db, said.comments, view, versions=held, files=files):
             yield comment_text(one.author_name, date_text(one.time)[:10], one.quote, one.text)
     if said.ratings:

@@ -36,7 +36,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
     StoredServedFeed,
     serve_feed,
-    served_feed_with,
+    served_feed_by_secret,
     served_feeds,
     stop_serving,
 )
@@ -197,12 +197,12 @@ class OwnFeeds:
 
     async def _choice(self, secret: str) -> FeedChoice:
         def work(db: sqlite3.Connection) -> StoredServedFeed | None:
-            return served_feed_with(db, secret)
+            return served_feed_by_secret(db, secret)
 
         found = await self._env.store.read(work)
-        if found is None or self._env.store.pause.holds(f"feed {found.number}"):
+        if found is None or self._env.store.pause.is_blocked(f"feed {found.number}"):
             raise _unknown()
-        return from_json(FeedChoice, json.loads(found.choice))
+        return from_json(FeedChoice, json.loads(found.filter_json))
 
 
 def _path(secret: str) -> str:
@@ -213,8 +213,8 @@ def _shape(stored: StoredServedFeed, site: str) -> ServedFeed:
     return ServedFeed(
         stored.number,
         f"{site}{_path(stored.secret)}/feed.xml",
-        from_json(FeedChoice, json.loads(stored.choice)),
-        stored.made,
+        from_json(FeedChoice, json.loads(stored.filter_json)),
+        stored.created_at,
     )
 
 

@@ -56,7 +56,7 @@ class TeamExport:
         """
         team, sections = _named(request, self._view)
         folder = await asyncio.to_thread(self._open, Path(request.path), team)
-        parts = await asyncio.to_thread(self._env.store.read_now, partial(self._lay_out, team, sections))
+        parts = await asyncio.to_thread(self._env.store.read_blocking, partial(self._lay_out, team, sections))
         items = list(self._layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         writing = write_items(self._env.store, items, folder, absent, partial(self._write, folder, absent))
@@ -116,8 +116,8 @@ class TeamExport:
         )
         write = partial(folder.write, one.path, one.item, time=one.time, version=held.record.id)
         if has_fields(one):
-            write(store.read_now(partial(self._text, one, held, file, absent.unshown.get(one.row, ""))))
-        elif joined := store.read_now(lambda db: merged_text(db, store.files, held)):
+            write(store.read_blocking(partial(self._text, one, held, file, absent.unshown.get(one.row, ""))))
+        elif joined := store.read_blocking(lambda db: merged_text(db, store.files, held)):
             write(joined.text.encode(), fields=file.fields)
         elif payload is not None and not folder.has(one.path, one.item, size=payload.size, time=one.time):
             write(pieces(store, payload), fields=file.fields)

@@ -30,13 +30,13 @@ from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.folder_settings import setting_of
+from pknd.storage.store.records.folder_settings import folder_setting_of
 from pknd.storage.store.records.links import linking_items
-from pknd.storage.store.records.lookup import StoredRecord, versions
-from pknd.storage.store.records.places import FRONT_NAMES, place_of
-from pknd.storage.store.records.remarks import name_of, remarks_on
+from pknd.storage.store.records.lookup import StoredRecord, stored_versions
+from pknd.storage.store.records.places import FRONT_PAGE_NAMES, place_of
+from pknd.storage.store.records.remarks import first_version_id, remarks_on
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Folder, whole_tree
+from pknd.storage.store.records.trees import Folder, whole_tree_reader
 from pknd.transfer.exporting.file_names import FreePaths, portable_path
 from pknd.transfer.exporting.front_matter import date_text
 from pknd.transfer.exporting.layout import Exported, chosen, described, file_name
@@ -64,7 +64,7 @@ class TeamLayout:
         self.items: dict[Cid, Exported] = {}
         self.files: dict[Cid, TeamFile] = {}
         self._db, self._team, self._view, self._now = db, team, view, now
-        self._reader = whole_tree(db, team.id, view.me, now)
+        self._reader = whole_tree_reader(db, team.id, view.me, now)
         self._folders: dict[str, TeamFolder] = {}
         free.take(top + INDEX_NAME)
         found = chosen(db, ExportRequest("", everybody=True), view, now=now, audience=team.id)
@@ -104,8 +104,8 @@ class TeamLayout:
             folder,
             one.rank,
             attached=is_attached,
-            pinned=bool(setting_of(self._db, self._team.id, f"{PINS_FOLDER}/{item}").title),
-            template=bool(setting_of(self._db, self._team.id, f"{TEMPLATES_FOLDER}/{item}").title),
+            pinned=bool(folder_setting_of(self._db, self._team.id, f"{PINS_FOLDER}/{item}").title),
+            template=bool(folder_setting_of(self._db, self._team.id, f"{TEMPLATES_FOLDER}/{item}").title),
             comments=tuple(self._comments(one.item)),
         )
 
@@ -118,8 +118,8 @@ class TeamLayout:
         said = remarks_on(self._db, item, now=self._now).comments
         if not (held := [one for one in said if one.record.audience == self._team.id]):
             return
-        records = {cid_text(name_of(one.record)): one.record for one in held}
-        ids = {one.record.id for one in versions(self._db, item)}
+        records = {cid_text(first_version_id(one.record)): one.record for one in held}
+        ids = {one.record.id for one in stored_versions(self._db, item)}
         for shown in describe_comments(self._db, held, self._view, versions=ids, files=self._blocks):
             # The shown text has the user's hidden words, and the record's has not.
             record = records[shown.id]
@@ -141,8 +141,8 @@ class TeamLayout:
         for child in self._reader.children(folder):
             if isinstance(child, Folder):
                 setting, front = (
-                    setting_of(self._db, self._team.id, child.path),
-                    self._reader.front(child.path),
+                    folder_setting_of(self._db, self._team.id, child.path),
+                    self._reader.front_page(child.path),
                 )
                 self._folders[child.path] = TeamFolder(setting.title, setting.rank)
                 yield self._line(margin, child.title or child.name, front.item if front else None)
@@ -150,7 +150,7 @@ class TeamLayout:
             elif child.item in self.items:
                 if (
                     child.is_front
-                    and PurePosixPath(self.items[child.item].path).stem.lower() not in FRONT_NAMES
+                    and PurePosixPath(self.items[child.item].path).stem.lower() not in FRONT_PAGE_NAMES
                 ):
                     self.files[child.item] = replace(self.files[child.item], rank=FRONT_PAGE_RANK)
                 if folder == TOP or not child.is_front:

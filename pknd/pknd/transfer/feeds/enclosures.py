@@ -36,7 +36,7 @@ from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     digest_of,
     enclosures_of,
-    feed_numbered,
+    feed_by_number,
     feed_of,
     transcript_addresses,
 )
@@ -214,7 +214,7 @@ def _wanted(db: sqlite3.Connection, request: DownloadRequest, intranet: tuple[st
             f"give a number up to {len(found)}" if found else "name an entry of a podcast",
         )
     named, downloads = feed_of(db, entry.item_id), downloads_of(db, entry)
-    feed = None if named is None else feed_numbered(db, named[0])
+    feed = None if named is None else feed_by_number(db, named[0])
     # A feed of the internet must not send the daemon into the user's network.
     place = Place.INTERNET if feed is None else place_of_host(web_address(feed.url).host or "", intranet)
     enclosure, earlier = None if request.transcript else found[number - 1], None

@@ -23,20 +23,20 @@ from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.records.lookup import get_record, stored_versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     StoredEntry,
     StoredFeed,
     digest_of,
-    entries_at,
+    entries_by_url_digest,
     entries_of,
-    note_listed,
     put_enclosures,
     put_entries,
     put_transcript_addresses,
     rename_entries,
+    update_listed_entries,
 )
 from pknd.transfer.feeds.identity import held_copy, is_unchanged, keyed, listed_entries
 
@@ -79,7 +79,7 @@ class Plan:
 def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, keep: int) -> Plan:
     """Decide what to write for the entries of a feed, oldest first. `keep`: ms until an entry is deleted."""
     before = entries_of(db, feed.number)
-    elsewhere = entries_at(db, [digest_of(one.url) for one in facts.entries if one.url])
+    elsewhere = entries_by_url_digest(db, [digest_of(one.url) for one in facts.entries if one.url])
     write: list[PlannedEntry] = []
     known: list[StoredEntry] = []
     enclosures = []
@@ -115,7 +115,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         elif (
             _is_worth_a_version(last, digest, now=now, keep=keep)
             and _is_untouched(db, last)
-            and (base := get(db, last.record))
+            and (base := get_record(db, last.record))
         ):
             state = state_of(db, last.item)
             draft = draft_next_version(
@@ -143,7 +143,7 @@ def remember(
     def work(db: sqlite3.Connection) -> None:
         rename_entries(db, feed, plan.renamed)
         put_entries(db, [*plan.known, *_written(plan.write, made)])
-        note_listed(db, feed, plan.listed, now=now)
+        update_listed_entries(db, feed, plan.listed, now=now)
         put_transcript_addresses(db, feed, plan.transcripts)
         written = ((new.record.item_id, one.enclosures) for one, new in zip(plan.write, made, strict=True))
         for item, parts in (*plan.enclosures, *written):
@@ -162,7 +162,7 @@ def _written(planned: Sequence[PlannedEntry], made: Sequence[SignedDraft]) -> It
             entry.digest,
             record.record.item_id,
             record.record.id,
-            entry.written,
+            entry.written_at,
             one.draft.expires,
         )
 
@@ -170,7 +170,7 @@ def _written(planned: Sequence[PlannedEntry], made: Sequence[SignedDraft]) -> It
 def needs_renewal(db: sqlite3.Connection, feed: int, *, now: int, keep: int) -> bool:
     """Tell whether an entry that a feed still lists is about to expire."""
     entries = entries_of(db, feed).values()
-    return any(one.listed and _expires_soon(one, now, keep) and _is_untouched(db, one) for one in entries)
+    return any(one.is_listed and _expires_soon(one, now, keep) and _is_untouched(db, one) for one in entries)
 
 
 def _expires_soon(entry: StoredEntry, now: int, keep: int) -> bool:
@@ -180,12 +180,12 @@ def _expires_soon(entry: StoredEntry, now: int, keep: int) -> bool:
 def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int) -> bool:
     if _expires_soon(last, now, keep):
         return True
-    return last.digest != digest and now - last.written >= _MIN_VERSION_INTERVAL_MS
+    return last.digest != digest and now - last.written_at >= _MIN_VERSION_INTERVAL_MS
 
 
 def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
     """Whether the current version is the feed's: neither retracted nor edited by the user."""
-    heads = [one.record for one in versions(db, last.item) if one.head]
+    heads = [one.record for one in stored_versions(db, last.item) if one.head]
     return bool(heads) and all(head.id == last.record or read_feed_entry(head) for head in heads)
 
 

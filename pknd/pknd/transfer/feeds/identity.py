@@ -18,7 +18,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
 from pknd.library.sources.existing_items import has_content
-from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.feeds import StoredEntry, digest_of
 
@@ -72,7 +72,7 @@ def keyed(
 
     @cache
     def record(key: bytes) -> Record | None:
-        held = get(db, before[key].record)
+        held = get_record(db, before[key].record)
         return None if held is None else held.record
 
     def same(one: ListedEntry, key: bytes) -> bool:
@@ -81,7 +81,7 @@ def keyed(
     uses = Counter(one.guid for one in entries)
     addresses = {one.address for one in entries if one.address}
     free = dict(before)
-    recent = [key for key, one in before.items() if one.listed or one.address in addresses]
+    recent = [key for key, one in before.items() if one.is_listed or one.address in addresses]
     # The surest signs come first, for all entries.
     rules: tuple[Callable[[ListedEntry], Iterable[bytes]], ...] = (
         lambda one: (key for key in (one.spare,) if key in free),
@@ -118,7 +118,7 @@ def held_copy(db: sqlite3.Connection, one: ListedEntry) -> Record | None:
         " AND item NOT IN (SELECT twin FROM feed_twin)",
         (one.parsed.url, one.parsed.dated),
     )
-    for record in (decoded(block) for (block,) in rows.fetchall()):
+    for record in (decode_stored(block) for (block,) in rows.fetchall()):
         if _has_title(body_of(record), one) and (
             (record.expires and one.address) or has_content(record, one.parsed)
         ):
@@ -128,7 +128,7 @@ def held_copy(db: sqlite3.Connection, one: ListedEntry) -> Record | None:
 
 def is_unchanged(db: sqlite3.Connection, one: ListedEntry, last: StoredEntry) -> bool:
     """Tell whether the item of an entry says all that the entry says."""
-    held, new = get(db, last.record), one.parsed
+    held, new = get_record(db, last.record), one.parsed
     if held is None or not isinstance(item := held.record.body, Item):
         return False
     fields = (item.title, item.url, item.tags, held.record.dated)

@@ -22,18 +22,25 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.sources.feeds import feed_title, marked_entries, note_kept, outlived_downloads
-from pknd.storage.store.sources.shared_feeds import prefer_touched_twins, touched_twins
+from pknd.storage.store.sources.feeds import (
+    downloads_to_prolong,
+    entries_to_keep,
+    feed_title,
+    record_prolonged_entry,
+)
+from pknd.storage.store.sources.shared_feeds import prefer_touched_duplicates, touched_duplicates
 from pknd.storage.store.store import Store
 
 
 async def keep_wanted(env: Environment, publisher: Publisher) -> None:
     store = env.store
-    if await store.read(touched_twins):
-        await store.write(prefer_touched_twins)
-    for entry in await store.read(marked_entries):
+    if await store.read(touched_duplicates):
+        await store.write(prefer_touched_duplicates)
+    for entry in await store.read(entries_to_keep):
         await _prolong(store, publisher, entry, None)
-    for file, expires in await store.read(lambda db: outlived_downloads(db, env.keys.device, now=env.now())):
+    for file, expires in await store.read(
+        lambda db: downloads_to_prolong(db, env.keys.device, now=env.now())
+    ):
         await _prolong(store, publisher, file, expires)
 
 
@@ -41,7 +48,7 @@ async def _prolong(store: Store, publisher: Publisher, item: Cid, expires: int |
     try:
         if draft := await store.read(lambda db: _draft_again(db, store, item, publisher.people)):
             [made] = await publisher.sign([replace(draft, expires=expires)])
-            await publisher.commit([made], in_transaction=lambda db: note_kept(db, made.record))
+            await publisher.commit([made], in_transaction=lambda db: record_prolonged_entry(db, made.record))
     except DomainError as error:
         # The next turn tries again, and the feeds must not wait for that.
         log.event("feeds.not_kept", LogLevel.WARNING, error=error.line())

@@ -25,13 +25,13 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
-    feed_at,
-    feed_numbered,
-    forget_lost_enclosures,
+    feed_by_number,
+    feed_by_url,
+    forget_orphaned_entry_data,
     put_feed,
 )
 from pknd.transfer.feeds.entries import Plan, needs_renewal, plan_entries, remember
@@ -103,7 +103,7 @@ class Refresher:
             now = self._env.now()
             due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
             if due:
-                if await self._env.store.read(shares_state):
+                if await self._env.store.read(has_met_other_device):
                     # Another device may have the new entries already.
                     await caught_up(_CATCH_UP_SECONDS)
                 await self.look_at(due)
@@ -176,7 +176,7 @@ class Refresher:
     async def _look(self, feed: StoredFeed) -> Looked:
         async with self._hosts[_host(feed.url)]:
             # It may have been looked at, or removed, while it waited for its turn.
-            now_stored = await self._env.store.read(lambda db: feed_numbered(db, feed.number))
+            now_stored = await self._env.store.read(lambda db: feed_by_number(db, feed.number))
             if now_stored is None or now_stored.looked != feed.looked:
                 return Looked(now_stored or feed)
             if now_stored.not_before > self._env.now():
@@ -211,7 +211,7 @@ class Refresher:
             return self._failed(feed, DomainError(ErrorCode.NOT_CAPTURED, problem))
         after = after_success(feed, now=self._env.now(), every=self.every, random=self._env.random())
         if (moved := answer.moved_to) is not None and not await self._env.store.read(
-            lambda db: feed_at(db, moved)
+            lambda db: feed_by_url(db, moved)
         ):
             log.event("feeds.moved", feed=feed.number, host=_host(moved))
             after = replace(after, url=moved)
@@ -288,7 +288,7 @@ class Refresher:
 
 def _note_look(db: sqlite3.Connection, looked: Looked) -> None:
     put_feed(db, looked.feed)
-    forget_lost_enclosures(db)
+    forget_orphaned_entry_data(db)
     if looked.paused_until:
         _pause_host(db, _host(looked.feed.url), looked.paused_until)
 

@@ -43,16 +43,16 @@ from pknd.library.deleting.service import DeletionService
 from pknd.library.links.companion_files import downloads_of, is_recording
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import mark_items_seen
-from pknd.storage.store.records.lookup import StoredRecord, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
     enclosures_of,
     entry_counts,
     entry_rows,
-    feed_at,
-    feed_numbered,
-    forget_lost_enclosures,
+    feed_by_number,
+    feed_by_url,
+    forget_orphaned_entry_data,
     removable_entries,
     remove_feed,
 )
@@ -102,7 +102,7 @@ class FeedService:
             return await self._add_list(Path(request.path), tags, request.every)
         address = request.address or ""
         address = address.strip() if "://" in address else f"https://{address.strip()}"
-        known = await self._env.store.read(lambda db: feed_at(db, address))
+        known = await self._env.store.read(lambda db: feed_by_url(db, address))
         if known is not None:
             return AddedFeeds((), (await self._told(known),))
         found, facts = await self._refresher.find(address)
@@ -144,7 +144,7 @@ class FeedService:
                     summary(db, held), bool(is_unread), len(enclosures_of(db, item)), _is_downloaded(db, held)
                 )
                 for row, item, is_unread in rows[wanted.offset : wanted.offset + wanted.limit]
-                if (held := get_row(db, row))
+                if (held := get_by_rowid(db, row))
             )
             return Entries(tuple(shown), len(rows), sum(is_unread for _, _, is_unread in rows))
 
@@ -178,7 +178,7 @@ class FeedService:
                 # An entry may have expired meanwhile.
                 if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):
                     raise
-        await self._env.store.write(forget_lost_enclosures)
+        await self._env.store.write(forget_orphaned_entry_data)
         return RemovedFeed(told, len(retracted))
 
     async def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]:
@@ -238,7 +238,7 @@ class FeedService:
             DomainError: it cannot be read, or has no feeds.
         """
         found = {one.url for one in await asyncio.to_thread(self._listed, path)}
-        return await self._env.store.read(lambda db: sum(feed_at(db, url) is None for url in found))
+        return await self._env.store.read(lambda db: sum(feed_by_url(db, url) is None for url in found))
 
     async def _add_list(self, path: Path, tags: tuple[str, ...], every: int | None) -> AddedFeeds:
         found = await asyncio.to_thread(self._listed, path)
@@ -328,7 +328,7 @@ def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
 
 def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
     """Store a feed, and tell whether it is new."""
-    known = feed_at(db, feed.url)
+    known = feed_by_url(db, feed.url)
     if known is not None:
         return known, False
     if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MAX_FEEDS:
@@ -344,11 +344,11 @@ def _found(db: sqlite3.Connection, ref: str) -> StoredFeed:
     """
     wanted = ref.strip()
     by_number = (
-        feed_numbered(db, int(wanted))
+        feed_by_number(db, int(wanted))
         if wanted.isascii() and wanted.isdigit() and len(wanted) < _NUMBER_CHARS
         else None
     )
-    if (found := by_number or feed_at(db, wanted)) is not None:
+    if (found := by_number or feed_by_url(db, wanted)) is not None:
         return found
     alike = [one for one in all_feeds(db) if wanted.casefold() in f"{one.title} {one.url}".casefold()]
     if len(alike) == 1:

@@ -37,7 +37,7 @@ from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
+from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
 from pknd.storage.store.sources.source_files import Source, source_at
 from pknd.transfer.folders.attachments import is_note, shown_by_waiting
 from pknd.transfer.folders.events import FolderEvents
@@ -91,7 +91,7 @@ class Follower:
         """The shared ones that the user has heard of. They stay listed until the daemon stops."""
         self._env = env
         self._importer = importer
-        self._resting = Resting(folder.rest)
+        self._resting = Resting(folder.quiet_seconds)
         self._failed: dict[str, tuple[bytes, float, str]] = {}
         """The stamp, the time of the failure and the error, by path."""
         self._kept: dict[str, _KeptBack] = {}
@@ -153,9 +153,13 @@ class Follower:
         ]
         others = [file for file in self._waiting_files() if file.path not in wanted]
         chosen = SelectedFiles(
-            files, self.folder.usual, keeps=True, left_out=[*found.others, *others], allowed=allowed
+            files,
+            self.folder.default_audience,
+            keeps=True,
+            left_out=[*found.others, *others],
+            allowed=allowed,
         )
-        request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.pages)
+        request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages)
         async with aclosing(self._importer.run(request, chosen)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
@@ -222,14 +226,14 @@ class Follower:
         if found is None:
             return None
         chosen = SelectedFiles(
-            list(found.changed.values()), self.folder.usual, keeps=True, left_out=found.others
+            list(found.changed.values()), self.folder.default_audience, keeps=True, left_out=found.others
         )
         request = ImportRequest((str(self.folder.path),), self.folder.audience, dry_run=True)
         return (await self._import(request, chosen)).files
 
     async def _sit_out_pause(self) -> None:
         pause, what = self._env.store.pause, f"folder {self.folder.path}"
-        if pause.holds(what):
+        if pause.is_blocked(what):
             self._watch(frozenset())
             self.state, self.note = PAUSED, "it waits for your review"
             await pause.wait(what)
@@ -270,7 +274,7 @@ class Follower:
         if self._is_dirty:
             times.append(self._scanned + self._scan.seconds / BUSY_SHARE)
         if self._noticed is not None:
-            times.append(self._noticed + max(self.folder.rest, self._scan.seconds))
+            times.append(self._noticed + max(self.folder.quiet_seconds, self._scan.seconds))
         if self._resting.next is not None:
             times.append(self._resting.next)
         return min(times)
@@ -312,7 +316,7 @@ class Follower:
         stamps = {path: found.stamps[path] for path in found.changed}
         await self._left_out.recognise(stamps)
         moves = partial(self._moves.update, stamps=stamps, renamed=self.missing.renamed)
-        await in_own_thread(partial(self._env.store.read_now, moves))
+        await in_own_thread(partial(self._env.store.read_blocking, moves))
         for path in self.notes.keys() - found.stamps.keys():
             del self.notes[path]
         for path in self._failed.keys() - found.changed.keys():
@@ -352,7 +356,7 @@ class Follower:
 
         chosen = SelectedFiles(
             [self._scan.changed[path] for path in paths if path not in empty],
-            self.folder.usual,
+            self.folder.default_audience,
             keeps=True,
             renamed=self.missing.renamed,
             doubted=self.missing.doubted,
@@ -368,7 +372,9 @@ class Follower:
         if chosen.found:
             for one in chosen.found:
                 self.notes.pop(shown(one.path), None)
-            request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.pages)
+            request = ImportRequest(
+                (str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages
+            )
             try:
                 summary = await self._import(request, chosen)
             except DomainError as error:
@@ -394,7 +400,7 @@ class Follower:
         if self._troubles or self._failed or any(file.cause for file in self.others):
             self._early = self._known & self._early.union(stamps[path] for path in handled if is_note(path))
         done = [stamps[path] for path in handled if stamps[path] in self._known]
-        await self._env.store.write(partial(note_stamps, path=self.folder.path, stamps=done))
+        await self._env.store.write(partial(add_stamps, path=self.folder.path, stamps=done))
         self._is_dirty = True
 
     async def _ready(self, rested: Mapping[str, Sighting], now: float) -> list[str]:
@@ -403,7 +409,7 @@ class Follower:
         held = await in_own_thread(partial(shown_by_waiting, rested, waiting))
         held |= self._moves.tied_to([*waiting, *held]).intersection(rested)
         for path in held:
-            self._resting.hold(path, now + self.folder.rest)
+            self._resting.hold(path, now + self.folder.quiet_seconds)
         return [path for path in rested if path not in held and path in self._scan.changed]
 
     async def _import(self, request: ImportRequest, chosen: SelectedFiles) -> ImportSummary:

@@ -12,7 +12,13 @@ from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, Memory
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.kept_back import Extent, Kept, Reason, has_kept, remember
+from pknd.storage.store.sources.kept_back import (
+    Extent,
+    KeptBackFile,
+    Reason,
+    has_kept_back_files,
+    remember_kept_back,
+)
 from pknd.transfer.folders.events import FolderEvents
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.importing.file_marks import marks_of
@@ -63,7 +69,9 @@ class LeftOut:
         """Remember the changed files that are kept-back ones, before an edit hides that."""
         fresh = [path for path, stamp in stamps.items() if self._checked.get(path) != stamp]
         if fresh:
-            await self._write(await in_own_thread(lambda: self._env.store.read_now(partial(_copies, fresh))))
+            await self._write(
+                await in_own_thread(lambda: self._env.store.read_blocking(partial(_copies, fresh)))
+            )
         self._checked = dict(stamps)
 
     def stop_watching(self) -> None:
@@ -105,15 +113,15 @@ class LeftOut:
         if entries:
             await self._write(await in_own_thread(partial(new_rows, self._env.store, entries)))
 
-    async def _write(self, rows: Sequence[Kept]) -> None:
+    async def _write(self, rows: Sequence[KeptBackFile]) -> None:
         if rows:
-            await self._env.store.write(partial(remember, rows=rows, now=self._env.now()))
+            await self._env.store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
 
 
-def _copies(paths: Iterable[str], db: sqlite3.Connection) -> list[Kept]:
+def _copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
     """Make rows for the files that have a kept-back file's path, identity or content."""
     rows = []
-    for marks in filter(None, map(marks_of, paths if has_kept(db) else ())):
+    for marks in filter(None, map(marks_of, paths if has_kept_back_files(db) else ())):
         matched = matching_rows(db, marks, is_new=False)
         own = [row for row in matched if row.place == marks.place]
         if any(row.reason == Reason.NARROWER for row in own):

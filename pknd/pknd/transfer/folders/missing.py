@@ -25,9 +25,14 @@ from pknd.social.trust.audiences import AUDIENCES, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.folders import FollowedFolder
-from pknd.storage.store.sources.source_files import Source, audience_of_source, places_below, sources_below
+from pknd.storage.store.sources.source_files import (
+    Source,
+    audience_of_source,
+    source_paths_below,
+    sources_below,
+)
 from pknd.transfer.folders.scan import Scan
 from pknd.transfer.importing.missing_files import gone_from
 
@@ -64,7 +69,7 @@ def find_missing(
 
     `before` is the last result, and `fresh` says that there are new files since.
     """
-    places = env.store.read_now(partial(places_below, folder=folder.path))
+    places = env.store.read_blocking(partial(source_paths_below, folder=folder.path))
     here = set(map(os.fsencode, found.stamps))
     here.update(os.fsencode(one.path) for one in found.others)
     paths = frozenset(path for path in places - here if not _is_in_cloud(path, here))
@@ -97,13 +102,13 @@ def _recognised(
     if not new:
         return Missing()
     known = set(renamed.values())
-    below = env.store.read_now(partial(sources_below, folder=folder.path))
+    below = env.store.read_blocking(partial(sources_below, folder=folder.path))
     missing = [one for one in below if os.fsencode(one.path) in paths and one.path not in known]
-    usual = folder.audience or folder.usual
+    usual = folder.audience or folder.default_audience
     gone, folders = {Path(one.path) for one in before.gone}, {one.parent for one in new}
     others = [one for one in below if os.fsencode(one.path) not in paths]
     others.sort(key=lambda one: ("template" not in str(one.path).lower(), one.path.parent not in folders))
-    return env.store.read_now(
+    return env.store.read_blocking(
         lambda db: (
             _renamed_files(db, env.store.files, new, missing, others[:_MAX_COMPARED_TEXTS], gone, usual=usual)
             if missing
@@ -194,7 +199,7 @@ def _is_wider(audience: str, usual: str) -> bool:
 
 
 def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
-    held = get(db, source.record)
+    held = get_record(db, source.record)
     parsed = None if held is None else parse_stored_text(db, files, held.record)
     return "" if parsed is None else (parsed.text or "").strip()
 

@@ -16,8 +16,8 @@ from pkn_system import system
 from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules
 from pknd.storage.store.sources.folders import FollowedFolder
-from pknd.storage.store.sources.kept_back import kept_trees
-from pknd.storage.store.sources.source_files import places_below
+from pknd.storage.store.sources.kept_back import kept_back_trees
+from pknd.storage.store.sources.source_files import source_paths_below
 from pknd.storage.store.store import Store
 from pknd.transfer.folders.resting import Sighting
 from pknd.transfer.importing.file_marks import marks_of
@@ -86,12 +86,14 @@ def scan(
     began = time.perf_counter()
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
         return None
-    trees = {mark for row in store.read_now(kept_trees) for mark in (row.place, row.identity) if mark}
+    trees = {
+        mark for row in store.read_blocking(kept_back_trees) for mark in (row.place, row.identity) if mark
+    }
 
     def is_open(tree: Path) -> bool:
         # Among published files the import holds back the new ones singly.
         return any(map(tree.is_relative_to, allowed)) or bool(
-            store.read_now(partial(places_below, folder=tree))
+            store.read_blocking(partial(source_paths_below, folder=tree))
         )
 
     found = Scan(known, rechecks, trees, is_open)

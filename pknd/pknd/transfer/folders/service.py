@@ -42,7 +42,7 @@ from pknd.storage.store.sources.folders import (
     followed_folders,
     unfollow_folder,
 )
-from pknd.storage.store.sources.source_files import audience_of_source, places_below, source_at
+from pknd.storage.store.sources.source_files import audience_of_source, source_at, source_paths_below
 from pknd.transfer.folders.follower import Follower, held_files
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
@@ -95,12 +95,12 @@ class Folders:
                 "check the path",
             )
         summary = None
-        chosen = SelectedFiles([*found.changed.values(), *found.others], folder.usual)
+        chosen = SelectedFiles([*found.changed.values(), *found.others], folder.default_audience)
         asked = ImportRequest(
             (str(folder.path),),
             folder.audience,
             widen=request.widen,
-            pages=folder.pages,
+            pages=folder.as_pages,
             folder=request.folder,
             folder_names=request.folder_names,
             continues=request.continues,
@@ -171,7 +171,9 @@ class Folders:
         entries = []
         for one in list(self._followers.values()):
             path = shown(one.folder.path)
-            audience = audience_label(self._importer.people, one.folder.audience or one.folder.usual)
+            audience = audience_label(
+                self._importer.people, one.folder.audience or one.folder.default_audience
+            )
             try:
                 files = await one.planned()
                 note = "; it is away, so its files cannot be listed" if files is None else ""
@@ -217,9 +219,9 @@ class Folders:
             audience=before.audience
             if request.audience is None
             else find_audience(self._importer.people, request.audience),
-            usual=before.usual if widens(before.usual, default) else default,
-            rest=before.rest if request.rest_s is None else request.rest_s,
-            pages=before.pages if request.pages is None else request.pages,
+            default_audience=before.default_audience if widens(before.default_audience, default) else default,
+            quiet_seconds=before.quiet_seconds if request.rest_s is None else request.rest_s,
+            as_pages=before.as_pages if request.pages is None else request.pages,
             is_mount=await in_own_thread(lambda: os.path.ismount(path)),
         )
 
@@ -259,7 +261,7 @@ class Folders:
             live = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
             left = tuple(still_shared(db, one.told, people))
             summary = with_too_wide(db, replace(nothing, gone=live, left=left), [str(folder.path)], people)
-            return len(places_below(db, folder.path)), summary
+            return len(source_paths_below(db, folder.path)), summary
 
         def is_done(db: sqlite3.Connection, note: FileNote) -> bool:
             """Tell whether the user has shared a file as advised, which changes no file either."""
@@ -274,8 +276,8 @@ class Folders:
         files, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
             shown(folder.path),
-            audience_label(people, folder.audience or folder.usual),
-            folder.rest,
+            audience_label(people, folder.audience or folder.default_audience),
+            folder.quiet_seconds,
             one.state,
             one.note,
             files,
@@ -286,6 +288,6 @@ class Folders:
             await self._env.store.read(lambda db: tuple(note for note in notes if not is_done(db, note))),
             ignored,
             unasked=await self._env.store.read(partial(is_unasked, folder=folder.path)),
-            pages=folder.pages,
+            pages=folder.as_pages,
             kept_back=tuple(await one.kept_back()),
         )

@@ -32,7 +32,7 @@ from pknd.library.sources.planning import FilePlan, draft_file_version
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.imports import begin_import, note_imported
+from pknd.storage.store.sources.imports import add_imported_items, begin_import
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.relinking import targets_of
@@ -155,7 +155,7 @@ class BatchWriter:
                 parsed[number] = scan.folders.filed(path, one) if is_tagged else one
             except DomainError as error:
                 self.done.failed[number] = failure(path, error)
-        drafts = store.read_now(
+        drafts = store.read_blocking(
             lambda db: {
                 number: draft_file_version(
                     db, store.files, self._plans[number], one, self._publisher.people, default_lang=lang
@@ -237,7 +237,7 @@ class BatchWriter:
 
         def in_transaction(db: sqlite3.Connection) -> None:
             if self._run is not None:
-                note_imported(
+                add_imported_items(
                     db, self._run, [one.record.id for one in made.values() if one.draft.item is None]
                 )
 

@@ -12,7 +12,7 @@ from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, trail, typed_path
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.editing.ranks import EntryKey
-from pknd.storage.store.records.places import FRONT_NAMES
+from pknd.storage.store.records.places import FRONT_PAGE_NAMES
 
 _MAX_LINE_CHARS = 2000
 _HEADING_LEVELS = 6
@@ -84,7 +84,7 @@ def titles(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[
         whole = [path for path, count in counts.items() if count == len(inner) == totals[path]]
         if spot and spot.is_front:
             # "Home" tells the page's role, and nothing about its folder.
-            found.setdefault(spot.folder, "" if one.label.casefold() in FRONT_NAMES else one.label)
+            found.setdefault(spot.folder, "" if one.label.casefold() in FRONT_PAGE_NAMES else one.label)
         elif free := [path for path in whole if path != TOP and path not in found]:
             found[free[0]] = one.label
     return {path: label for path, label in found.items() if path != TOP and label}

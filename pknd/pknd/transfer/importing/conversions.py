@@ -132,7 +132,7 @@ class Conversions:
         converter, work = PageConverter(media), await env.store.read(chosen)
         if work:
             name = f"import-{env.random_bytes(8).hex()}"
-            self._folder = await asyncio.to_thread(env.store.files.new_folder, name)
+            self._folder = await asyncio.to_thread(env.store.files.make_temporary_folder, name)
         for done, (path, syntax, was_page) in enumerate(work, 1):
             step = partial(self._convert, converter, path, syntax, omissions, was_page=was_page)
             # The thread writes into the folder until it ends.

@@ -25,7 +25,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import audience_of_source, sources_below
 from pknd.storage.store.sources.standalone import is_standalone
-from pknd.storage.store.sources.uploads import names_in
+from pknd.storage.store.sources.uploads import file_names_in
 from pknd.transfer.importing.converted_exports import ConvertedExports, Export
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import settle_keys
@@ -88,7 +88,7 @@ class ExportConverter:
                 # Its pages are known by their paths. Unfolding would import each a second time.
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
-            folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
+            folder = await asyncio.to_thread(self._env.store.files.make_temporary_folder, name)
             former = await asyncio.to_thread(addresses.of_export, found.place)
             out = ConversionOutput(
                 folder,
@@ -129,7 +129,7 @@ class ExportConverter:
         """Tell whether a copy of Notion's folder came as plain files, which keep the ids in their names."""
 
         def is_known(db: sqlite3.Connection) -> bool:
-            names = {Path(name).stem for name in names_in(db, request.audience)}
+            names = {Path(name).stem for name in file_names_in(db, request.audience)}
             return any(page.stem in names for page in folder.rglob(f"* {'[0-9a-f]' * 32}.*"))
 
         return await self._env.store.read(is_known)

@@ -13,7 +13,7 @@ from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.library.sources.files import digest_of_content
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.sources.kept_back import MARK_BYTES, Extent, Kept, Reason, place_of
+from pknd.storage.store.sources.kept_back import HASH_BYTES, Extent, KeptBackFile, Reason, hash_path
 
 READ_BYTES = 1024 * 1024
 """A larger file is known by its size and its beginning."""
@@ -30,9 +30,9 @@ class Marks(NamedTuple):
     names_readers: bool
     about: os.stat_result
 
-    def kept(self, reason: str, audience: str = PRIVATE, extent: Extent = Extent.FILE) -> Kept:
+    def kept(self, reason: str, audience: str = PRIVATE, extent: Extent = Extent.FILE) -> KeptBackFile:
         """Make the row that remembers this file."""
-        return Kept(
+        return KeptBackFile(
             self.place,
             self.content,
             self.identity,
@@ -46,7 +46,7 @@ class Marks(NamedTuple):
             written=max(min(self.about.st_mtime_ns, self.about.st_ctime_ns), 0),
         )
 
-    def is_before(self, kept: Kept) -> bool:
+    def is_before(self, kept: KeptBackFile) -> bool:
         """Tell whether this file had its content first, as a note has before its backup."""
         return max(self.about.st_mtime_ns, self.about.st_ctime_ns) < kept.written
 
@@ -64,7 +64,7 @@ def marks_of(path: Path | str, *, reads: bool = True) -> Marks | None:
     # An unread file may state an audience. In UTF-16 the word has zeros between its letters.
     is_unread = about.st_size > 0 and not head
     names_readers = is_unread or _NAMES_READERS.search(head[:_FIELDS_BYTES].replace(b"\0", b"")) is not None
-    place = place_of(path)
+    place = hash_path(path)
     return Marks(place, identity_of(path, about), state_of(place, about), content, names_readers, about)
 
 
@@ -82,9 +82,9 @@ def identity_of(path: Path | str, about: os.stat_result) -> bytes | None:
     if not about.st_ino:
         return None
     birth = system.birth_time(path, about) or f"{about.st_size} {about.st_mtime_ns}"
-    return blake2b(f"{about.st_ino} {birth}".encode(), digest_size=MARK_BYTES).digest()
+    return blake2b(f"{about.st_ino} {birth}".encode(), digest_size=HASH_BYTES).digest()
 
 
 def state_of(place: bytes, about: os.stat_result) -> bytes:
     state = b"%d %d %d %d %b" % (about.st_size, about.st_mtime_ns, about.st_ctime_ns, about.st_ino, place)
-    return blake2b(state, digest_size=MARK_BYTES).digest()
+    return blake2b(state, digest_size=HASH_BYTES).digest()

@@ -16,10 +16,10 @@ from pkn_protocol.records.places import Placement
 from pknd.library.editing.filing import FolderChanges, reason_not_movable
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of, split_path
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import TreeReader, whole_tree
+from pknd.storage.store.records.trees import TreeReader, whole_tree_reader
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.placing import folders_of
 from pknd.transfer.importing.scan import ImportScan
@@ -32,22 +32,24 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
         if state.path is None or reason_not_movable(state, people):
             continue
         tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
-        whole = whole_tree(db, tree, people.me, now)
+        whole = whole_tree_reader(db, tree, people.me, now)
         if rank == FRONT_PAGE_RANK:
             if len(whole.children(parent, limit=2)) > 1:
                 continue
             # Its file and folder were renamed, and the subpages have moved already.
-            parent, rank = split_path(parent)[0], setting_of(db, tree, parent).rank
+            parent, rank = split_path(parent)[0], folder_setting_of(db, tree, parent).rank
         folder = typed_path(f"{parent}/{UNFIT.sub('-', name)}")
         is_personal = state.circle is None and state.audience != PRIVATE
-        seen = TreeReader(db, Filter(audience=state.audience, now=now), people.me) if is_personal else whole
-        if (tree, folder) in taken or not seen.has(folder) or _has_front_page(seen, folder):
+        seen = (
+            TreeReader(db, ItemFilter(audience=state.audience, now=now), people.me) if is_personal else whole
+        )
+        if (tree, folder) in taken or not seen.has_items_in(folder) or _has_front_page(seen, folder):
             continue
         if state.position.rank != FRONT_PAGE_RANK and folder in folders_of(db, state.item):
             continue
         taken.add((tree, folder))
         filing.items[state.item] = Placement(path=folder, rank=FRONT_PAGE_RANK)
-        if rank and not setting_of(db, tree, folder).rank:
+        if rank and not folder_setting_of(db, tree, folder).rank:
             filing.set_folder(tree, folder, rank=rank)
     return filing
 
@@ -69,7 +71,7 @@ def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[
 
 def _has_front_page(reader: TreeReader, folder: str) -> bool:
     """Tell whether a folder has its own front page. Below a page, "Home" is a subpage like any other."""
-    front = reader.front(folder)
+    front = reader.front_page(folder)
     return front is not None and (
         front.rank == FRONT_PAGE_RANK or Path(front.name or "").stem.lower() != "home"
     )

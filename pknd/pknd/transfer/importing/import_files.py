@@ -39,18 +39,18 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.kept_back import remember
+from pknd.storage.store.sources.kept_back import remember_kept_back
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
-    describe_sources,
+    mark_maybe_retracted,
     move_source,
-    note_doubted,
     put_sources,
     relocate_sources,
     source_at,
+    update_source_details,
 )
-from pknd.storage.store.sources.standalone import note_standalone
+from pknd.storage.store.sources.standalone import mark_standalone
 from pknd.transfer.importing.account import account_of
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
@@ -236,7 +236,7 @@ class Importer:
         for at in range(0, len(files), _READ_AT_ONCE):
             part = files[at : at + _READ_AT_ONCE]
             await asyncio.to_thread(
-                self._env.store.read_now, partial(scan.read, files=self._env.store.files, paths=part)
+                self._env.store.read_blocking, partial(scan.read, files=self._env.store.files, paths=part)
             )
             if not request.dry_run:
                 # Processes start while the other files are read.
@@ -244,8 +244,8 @@ class Importer:
             yield Progress(at + len(part), None, shown(part[-1]))
         kept, store = KeptFiles(scan, request, chosen), self._env.store
         following = partial(scan.follow_texts, files=store.files, earlier=chosen.moves if chosen else {})
-        await asyncio.to_thread(store.read_now, following)
-        await asyncio.to_thread(store.read_now, kept.look_up)
+        await asyncio.to_thread(store.read_blocking, following)
+        await asyncio.to_thread(store.read_blocking, kept.look_up)
         if chosen is not None:
             await asyncio.to_thread(_leave_changed, scan, chosen)
         await asyncio.to_thread(scan.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
@@ -273,7 +273,7 @@ class Importer:
                 await store.write(partial(kept.keep, now=self._env.now()))
             # First, since the doubt may come from the items that are noted next.
             if planned.doubted:
-                await self._env.store.write(partial(note_doubted, files=planned.doubted))
+                await self._env.store.write(partial(mark_maybe_retracted, files=planned.doubted))
             if scan.returned is not None and (found_again := scan.returned.matched_sources):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             async for progress in self._move(planned.placing):
@@ -363,17 +363,19 @@ class Importer:
             lambda: new_rows(store, [*loose_entries(left_out), *folder_entries(left_out)])
         )
         if rows:
-            await store.write(partial(remember, rows=rows, now=self._env.now()))
+            await store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
 
     def _plan(self, scan: ImportScan, request: ImportRequest, kept_files: KeptFiles) -> _Planned:
         """Plan all files that were read; blocking."""
         planned, people = _Planned(), self.people
-        self._env.store.read_now(partial(scan.add_published, files=self._env.store.files))
+        self._env.store.read_blocking(partial(scan.add_published, files=self._env.store.files))
         if not request.again:
-            planned.doubted = self._env.store.read_now(partial(find_doubted, scan=scan, me=self.people.me))
-        self._env.store.read_now(kept_files.hold_notes)
+            planned.doubted = self._env.store.read_blocking(
+                partial(find_doubted, scan=scan, me=self.people.me)
+            )
+        self._env.store.read_blocking(kept_files.hold_notes)
         scan.resolve()
-        self._env.store.read_now(kept_files.hold_attachments)
+        self._env.store.read_blocking(kept_files.hold_attachments)
 
         def add(db: sqlite3.Connection, one: ScannedFile) -> FilePlan:
             traces = request.keep_metadata and scan.path(one.number) == one.file.path
@@ -445,7 +447,7 @@ class Importer:
                 at for at, plan in planned.same.items() if may_lack_links(db, scan, at, plan, people.me)
             ]
 
-        self._env.store.read_now(work)
+        self._env.store.read_blocking(work)
         return planned
 
     async def _move(self, placing: Placing) -> AsyncGenerator[Progress, None]:
@@ -470,7 +472,7 @@ class Importer:
         def work(db: sqlite3.Connection) -> None:
             for path in paths:
                 if (source := source_at(db, path)) is not None:
-                    note_standalone(db, source.item)
+                    mark_standalone(db, source.item)
 
         if paths:
             await self._env.store.write(work)
@@ -493,7 +495,7 @@ class Importer:
             put_sources(db, matched)
             for old, new in moved:
                 move_source(db, old, new)
-            describe_sources(db, described)
+            update_source_details(db, described)
 
         if moved or described or matched:
             await self._env.store.write(work)

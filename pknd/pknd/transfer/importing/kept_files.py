@@ -14,12 +14,12 @@ from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.kept_back import (
     Extent,
-    Kept,
+    KeptBackFile,
     Reason,
-    has_kept,
-    kept_like,
-    release,
-    remember,
+    find_kept_back,
+    has_kept_back_files,
+    release_kept_back,
+    remember_kept_back,
 )
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -47,8 +47,8 @@ _OF_ITEMS = (Reason.NARROWER, Reason.TWIN)
 class _Match:
     """What the memory has of a file: `rows` of files, and those of the `folders` above it."""
 
-    rows: list[Kept] = field(default_factory=list)
-    folders: list[tuple[Path, Kept]] = field(default_factory=list)
+    rows: list[KeptBackFile] = field(default_factory=list)
+    folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
 
 
 class KeptFiles:
@@ -65,15 +65,15 @@ class KeptFiles:
         self._allowed.update(chosen.allowed if chosen else ())
         self._marks: dict[int, Marks] = {}
         self._matches: dict[int, _Match] = {}
-        self._folders: dict[Path, list[tuple[Path, Kept]]] = {}
-        self._rows: list[Kept] = []
+        self._folders: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
+        self._rows: list[KeptBackFile] = []
         self._released: list[tuple[Marks, str, tuple[bytes, ...]]] = []
         self._opened: set[tuple[Path, bytes]] = set()
         self._waiting_paths = [file.path for file in chosen.left_out if file.waits] if chosen else []
 
     def look_up(self, db: sqlite3.Connection) -> None:
         """Find the files in the memory. This follows their reading at once, since they may change."""
-        has_rows = has_kept(db)
+        has_rows = has_kept_back_files(db)
         has_items = has_sources(db)
         for number, file in self._on_disk() if has_rows or has_items else ():
             match = _Match(list(self._narrower_items(db, file)) if has_items else [])
@@ -102,17 +102,17 @@ class KeptFiles:
     def keep(self, db: sqlite3.Connection, now: int) -> None:
         """Write the decisions into the memory."""
         for marks, audience, contents in self._released:
-            release(db, marks.place, audience, marks.identity, contents)
+            release_kept_back(db, marks.place, audience, marks.identity, contents)
         still_closed = {folder for path in self._waiting_paths for folder in path.parents}
         for folder, place in self._opened:
             if folder not in still_closed:
-                release(db, place, PRIVATE)
-        remember(db, self._rows, now)
+                release_kept_back(db, place, PRIVATE)
+        remember_kept_back(db, self._rows, now)
 
     def _on_disk(self) -> Iterator[tuple[int, ScannedFile]]:
         return ((number, file) for number, file in self._scan.files.items() if self._scan.is_on_disk(file))
 
-    def _narrower_items(self, db: sqlite3.Connection, file: ScannedFile) -> Iterator[Kept]:
+    def _narrower_items(self, db: sqlite3.Connection, file: ScannedFile) -> Iterator[KeptBackFile]:
         """Describe the items for fewer readers whose text or path a file has taken."""
         content = file.file.content
         if file.source is not None and file.source.file.content == content:
@@ -123,18 +123,18 @@ class KeptFiles:
         for twin in twins:
             audience = audience_of_source(db, twin)
             if audience is not None and (audience == PRIVATE or self._is_neighbour(twin)):
-                yield Kept(b"", b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0)
+                yield KeptBackFile(b"", b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0)
 
     def _is_neighbour(self, source: Source) -> bool:
         return any(source.path.is_relative_to(root) for root in self._scan.typed)
 
-    def _folders_above(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, Kept]]:
+    def _folders_above(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, KeptBackFile]]:
         if folder not in self._folders:
-            found: list[tuple[Path, Kept]] = []
+            found: list[tuple[Path, KeptBackFile]] = []
             if any(map(folder.is_relative_to, self._scan.typed)):
                 found += self._folders_above(db, folder.parent) if folder != folder.parent else ()
                 if (marks := marks_of(folder)) is not None:
-                    rows = kept_like(db, marks.place, marks.identity)
+                    rows = find_kept_back(db, marks.place, marks.identity)
                     found += [(folder, row) for row in rows if row.extent != Extent.FILE]
             self._folders[folder] = found
         return self._folders[folder]
@@ -158,7 +158,7 @@ class KeptFiles:
             else:
                 self._hold(file, marks, causes)
 
-    def _restricts(self, row: Kept, file: ScannedFile, audience: str) -> bool:
+    def _restricts(self, row: KeptBackFile, file: ScannedFile, audience: str) -> bool:
         is_widened = file.readers.may_widen and file.before not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
         if row.reason in _OF_ITEMS and (file.readers.embedding_audiences or is_widened):
@@ -174,7 +174,7 @@ class KeptFiles:
         audiences = (audience_of_source(db, twin) or PRIVATE for twin in twins)
         return any(not widens(has, audience, self._scan.people) for has in audiences)
 
-    def _has_yes(self, file: ScannedFile, match: _Match, causes: Sequence[Kept]) -> bool:
+    def _has_yes(self, file: ScannedFile, match: _Match, causes: Sequence[KeptBackFile]) -> bool:
         path = file.file.path
         if self._request.share_kept or path in self._scan.typed:
             return True
@@ -185,7 +185,7 @@ class KeptFiles:
         is_stated = file.readers.stated_in_file not in (None, PRIVATE)
         return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
-    def _is_script_free(self, file: ScannedFile, causes: Sequence[Kept]) -> bool:
+    def _is_script_free(self, file: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
         """Let a script share what it always did, except for a private item's text."""
         is_script = (
             self._chosen is None and self._request.share_kept is None and not self._request.as_followed
@@ -196,7 +196,7 @@ class KeptFiles:
         self.shared.append(FileNote(shown(file.file.path), note))
         return True
 
-    def _hold(self, file: ScannedFile, marks: Marks, causes: Sequence[Kept]) -> None:
+    def _hold(self, file: ScannedFile, marks: Marks, causes: Sequence[KeptBackFile]) -> None:
         file.is_kept_back = True
         self._waiting_paths.append(file.file.path)
         self.waiting.append(FileNote(shown(file.file.path), WHY[causes[0].reason]))
@@ -216,14 +216,16 @@ class KeptFiles:
             self._rows.append(marks.kept(Reason.NARROWER, audience))
 
 
-def _has_private_item(causes: Iterable[Kept]) -> bool:
+def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
     return any(row.reason in _OF_ITEMS and row.audience == PRIVATE for row in causes)
 
 
-def matching_rows(db: sqlite3.Connection, marks: Marks, body: bytes = b"", *, is_new: bool) -> list[Kept]:
+def matching_rows(
+    db: sqlite3.Connection, marks: Marks, body: bytes = b"", *, is_new: bool
+) -> list[KeptBackFile]:
     """Find the rows of a file. `body` is the digest of its text without front matter."""
     found = []
-    for row in kept_like(db, marks.place, marks.identity, marks.content, body if marks.content else b""):
+    for row in find_kept_back(db, marks.place, marks.identity, marks.content, body if marks.content else b""):
         has_content = bool(row.content) and row.content in (marks.content, body) and not marks.is_before(row)
         has_identity = row.identity is not None and row.identity == marks.identity
         if row.reason == Reason.NARROWER and row.place == marks.place and not is_new:
@@ -235,7 +237,7 @@ def matching_rows(db: sqlite3.Connection, marks: Marks, body: bytes = b"", *, is
     return found
 
 
-def lasting_row(marks: Marks, causes: Iterable[Kept]) -> Kept | None:
+def lasting_row(marks: Marks, causes: Iterable[KeptBackFile]) -> KeptBackFile | None:
     """Make the row that keeps a waiting file back after it is edited or renamed."""
     lasting = [row for row in causes if row.reason != Reason.TEMPLATE]
     if not lasting:

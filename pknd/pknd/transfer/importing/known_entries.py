@@ -20,7 +20,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.conversion import NoteFacts, key_of
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
-from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get, get_row
+from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get_by_rowid, get_record
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
 from pknd.transfer.importing.converted_exports import Export
@@ -57,7 +57,7 @@ class KnownBookmarks:
             f" AND {NO_FEED_ENTRY} ORDER BY time",
             (self._me, ItemKind.BOOKMARK.value),
         ).fetchall()
-        held = (get_row(db, row) for (row,) in rows)
+        held = (get_by_rowid(db, row) for (row,) in rows)
         return {
             one.record.body.url: one.record
             for one in held
@@ -105,7 +105,7 @@ def _read(
     found: dict[int | None, dict[str, list[_Earlier]]] = defaultdict(dict)
     keys = set()
     for source in sources_below(db, place):
-        held = get(db, source.record) or current_version(db, source.item)
+        held = get_record(db, source.record) or current_version(db, source.item)
         if source.path.suffix == ".md" and held is not None and isinstance(item := held.record.body, Item):
             one = _Earlier(source.path.stem, _plain(item.title), item.tags, item.excerpt)
             found[_second(held.record.dated)].setdefault(one.title, []).append(one)

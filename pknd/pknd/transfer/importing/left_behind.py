@@ -27,10 +27,10 @@ from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import has_head
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import IGNORED_ITEM
-from pknd.storage.store.sources.left_items import left_below
+from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.batches import BATCH
@@ -49,7 +49,7 @@ def replaced_versions(
             continue
         if name_in(plan.left) is not None and plan.left not in people.circles:
             continue
-        state, came = state_of(db, plan.source.item), get(db, plan.source.record)
+        state, came = state_of(db, plan.source.item), get_record(db, plan.source.record)
         # Only the owner's notice ends an item.
         heads = load_versions(db, state.heads) if is_own(state, people.me) else []
         if came is not None and [require_item_body(one).payload for one in heads] == [
@@ -126,7 +126,7 @@ def note_told(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
 
 
 def _left_before(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
-    for item, path in left_below(db, root):
+    for item, path in former_items_below(db, root):
         source = source_at(db, path)
         was, now = _audience(db, item), None if source is None else _audience(db, source.item)
         if was is not None and now is not None and _is_too_wide(db, item, was, now, people):

@@ -15,7 +15,7 @@ from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.source_files import Source, paths_of, places_below, sources_below
+from pknd.storage.store.sources.source_files import Source, paths_of, source_paths_below, sources_below
 
 
 def gone_from(
@@ -33,17 +33,17 @@ def gone_from(
         if not root.is_dir():
             continue
         # Mostly none is missing, and then it is enough to compare the paths.
-        places = env.store.read_now(partial(places_below, folder=root))
+        places = env.store.read_blocking(partial(source_paths_below, folder=root))
         if places <= here:
             continue
-        below = env.store.read_now(partial(sources_below, folder=root))
+        below = env.store.read_blocking(partial(sources_below, folder=root))
         missing = [one for one in below if os.fsencode(one.path) not in here and one.path not in known]
         missing = [one for one in missing if _is_gone(one.path)]
         if missing and not any(Path(os.fsdecode(path)).is_relative_to(root) for path in here):
             notes.append(FileNote(shown(root), _EMPTY.format(len(missing))))
         else:
             lost += missing
-    return (env.store.read_now(lambda db: _without_a_file(db, lost)) if lost else []), notes
+    return (env.store.read_blocking(lambda db: _without_a_file(db, lost)) if lost else []), notes
 
 
 _EMPTY = (

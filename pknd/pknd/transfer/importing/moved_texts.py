@@ -12,7 +12,7 @@ from pknd.library.contents.fingerprints import phrases
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.files import is_distinctive
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import get, time_of
+from pknd.storage.store.records.lookup import get_record, time_of
 from pknd.storage.store.sources.source_files import Source, source_at, sources_with_content
 from pknd.transfer.importing.file_marks import head_of
 
@@ -73,7 +73,7 @@ def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
 
 def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
     """Tell whether the file at a source's path still has most of its published text."""
-    version = get(db, source.record)
+    version = get_record(db, source.record)
     published = None if version is None else parse_stored_text(db, files, version.record)
     if published is None or not published.text:
         return False

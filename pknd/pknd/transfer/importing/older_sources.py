@@ -19,16 +19,16 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.settings import CONVERTS_SINCE, RESPELLED
+from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.settings import CONVERTS_SINCE, SOURCES_MIGRATED
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
-    describe_sources,
     move_source,
     source_at,
-    unknown_sources,
+    sources_without_content_hash,
+    update_source_details,
 )
 
 _AT_ONCE = 200
@@ -42,15 +42,15 @@ async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
     store = env.store
     if await store.read(CONVERTS_SINCE.get) is None:
         await store.write(partial(CONVERTS_SINCE.put, value=env.now()))
-    if await store.read(RESPELLED.get) is not None:
+    if await store.read(SOURCES_MIGRATED.get) is not None:
         return
     await store.write(_respell)
     while True:
         known = await store.read(partial(_known, files=store.files, keep_metadata=keep_metadata))
         if not known:
             break
-        await store.write(partial(describe_sources, files=known))
-    await store.write(partial(RESPELLED.put, value=b""))
+        await store.write(partial(update_source_details, files=known))
+    await store.write(partial(SOURCES_MIGRATED.put, value=b""))
 
 
 def _respell(db: sqlite3.Connection) -> None:
@@ -67,14 +67,15 @@ def _respell(db: sqlite3.Connection) -> None:
 def _known(db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool) -> list[SourceFile]:
     """Describe the files of some sources, each with the digest of the content that was published."""
     return [
-        _described(db, files, one, keep_metadata=keep_metadata) for one in unknown_sources(db, most=_AT_ONCE)
+        _described(db, files, one, keep_metadata=keep_metadata)
+        for one in sources_without_content_hash(db, limit=_AT_ONCE)
     ]
 
 
 def _described(
     db: sqlite3.Connection, files: BlockFiles, source: Source, *, keep_metadata: bool
 ) -> SourceFile:
-    held = get(db, source.record)
+    held = get_record(db, source.record)
     item = None if held is None else held.record.body
     if held is None or not isinstance(item, Item) or item.payload is None:
         return replace(source.file, content=b"")
@@ -88,7 +89,7 @@ def _described(
         content, has_place = digest_of_stat(*own), is_told and _file_has_traces(source.path)
     else:
         try:
-            data = read_whole(db, files, item.payload)
+            data = read_payload(db, files, item.payload)
         except (LookupError, ValueError, OriginalChanged):
             return replace(source.file, content=b"")
         content, has_place = digest_of_content(data), is_told and has_traces(reader_of(data), len(data))

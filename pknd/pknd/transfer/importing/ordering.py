@@ -42,11 +42,11 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records import trees
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
-from pknd.storage.store.records.item_names import NAMED
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.item_names import NAMED_RECORDS
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import TreeReader, whole_tree
+from pknd.storage.store.records.trees import TreeReader, whole_tree_reader
 from pknd.storage.store.settings import APPLIED_CONTENTS, APPLIED_NAVIGATION, Setting
 from pknd.storage.store.sources.source_files import path_of, source_at
 from pknd.storage.store.store import Store
@@ -191,11 +191,11 @@ class _Planner:
             told = _told(new, spots) if self._hides_labels else new
             for path, title in titles(told, spots).items():
                 is_changed = path in hashes and hashes[path] != _hash(title)
-                setting = setting_of(self._db, tree, path)
+                setting = folder_setting_of(self._db, tree, path)
                 if is_changed or (
                     path not in hashes
                     and not setting.title
-                    and not (self._hides_labels and setting.titled >= 0)
+                    and not (self._hides_labels and setting.title_time >= 0)
                 ):
                     self._filing.set_folder(tree, path, title=title)
         return self._filing
@@ -222,7 +222,9 @@ class _Planner:
         if old == new:
             return
         children = self._reader(tree).children(parent)
-        ranks = {one.key: one.rank for one in children if not (isinstance(one, trees.Entry) and one.is_front)}
+        ranks = {
+            one.key: one.rank for one in children if not (isinstance(one, trees.FolderEntry) and one.is_front)
+        }
         if old is None:
             same = {key for key in new if ranks.get(key)}
         else:
@@ -247,10 +249,10 @@ class _Planner:
         return isinstance(key, str) or reason_not_movable(state_of(self._db, key), self._view) is None
 
     def _front_of(self, tree: str, folder: str) -> Cid | None:
-        return front.item if (front := self._reader(tree).front(folder)) else None
+        return front.item if (front := self._reader(tree).front_page(folder)) else None
 
     def _reader(self, tree: str) -> TreeReader:
-        return whole_tree(self._db, tree, self._view.me, self._now)
+        return whole_tree_reader(self._db, tree, self._view.me, self._now)
 
 
 def _told(chapters: Sequence[OutlineEntry], spots: Container[Cid | None]) -> list[OutlineEntry]:
@@ -292,13 +294,13 @@ def _chapter(db: sqlite3.Connection, scan: ImportScan, entry: MenuEntry, top: Pa
 def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, StoredRecord]]:
     """Find the tables of contents below some paths, each in the version that its file has."""
     rows = db.execute(
-        f"SELECT DISTINCT source.path, source.record FROM {NAMED}"  # noqa: S608
+        f"SELECT DISTINCT source.path, source.record FROM {NAMED_RECORDS}"  # noqa: S608
         " CROSS JOIN source ON source.item = record.item WHERE item_name.name = ? AND head ORDER BY 1",
         (name_key(_CONTENTS),),
     ).fetchall()
     found = []
     for path, version in rows:
-        file, held = Path(os.fsdecode(path)), get(db, version)
+        file, held = Path(os.fsdecode(path)), get_record(db, version)
         is_contents = held and isinstance(held.record.body, Item) and held.record.body.name == _CONTENTS
         if held and is_contents and not {file, *file.parents}.isdisjoint(roots):
             found.append((file, held))

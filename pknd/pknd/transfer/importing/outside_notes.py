@@ -29,7 +29,7 @@ from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.files import digest_of_file
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 
 _MAX_FILES_PER_FOLDER = 20_000
@@ -74,7 +74,7 @@ def _as_published(
             return parsed
     except (DomainError, OSError) as error:
         cause = cause_of(error, note.path)
-    held = get(db, note.record)
+    held = get_record(db, note.record)
     stored = None if held is None else parse_stored_text(db, files, held.record)
     if stored is None and cause:
         errors.append(cause)

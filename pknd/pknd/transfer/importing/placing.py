@@ -30,13 +30,13 @@ from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
-from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.records.versions import state_records_of
 from pknd.storage.store.settings import IMPORT_TOP, Setting
-from pknd.storage.store.sources.source_files import Source, places_below
+from pknd.storage.store.sources.source_files import Source, source_paths_below
 from pknd.transfer.importing.scan import ImportScan
 
 _Groups = Mapping[tuple[Path, str], Mapping[int, FilePlan]]
@@ -95,7 +95,7 @@ def is_unasked(db: sqlite3.Connection, folder: Path) -> bool:
     """Tell whether a followed folder has subfolders whose names wait for the user's word."""
     if any(import_top(db, one) for one in (folder, *folder.parents)):
         return False
-    return any(Path(os.fsdecode(path)).parent != folder for path in places_below(db, folder))
+    return any(Path(os.fsdecode(path)).parent != folder for path in source_paths_below(db, folder))
 
 
 class Placer:
@@ -163,8 +163,8 @@ class Placer:
         if not self._scan.keeps or audience == PRIVATE or top is None or top.audience != PRIVATE:
             return False
         path = typed_path("/".join((top.into, *folder.relative_to(root).parts)))
-        shared = TreeReader(self._db, Filter(audience=audience, now=self._now), self._people.me)
-        return folder != root and not shared.counts(path)
+        shared = TreeReader(self._db, ItemFilter(audience=audience, now=self._now), self._people.me)
+        return folder != root and not shared.item_counts(path)
 
     def _refusals(self, path: Path) -> set[Path]:
         """Find the folders at or above a path whose names the user has declined to share."""
@@ -315,7 +315,7 @@ class Placer:
         people = self._people
         return {
             one.name.casefold(): "you" if one.owner == people.me else people.name(one.owner)[0]
-            for one in TreeReader(self._db, Filter(audience=audience, now=self._now), None).entries(path)
+            for one in TreeReader(self._db, ItemFilter(audience=audience, now=self._now), None).entries(path)
             if one.name
         }
 
@@ -333,7 +333,7 @@ class Placer:
 
 def folders_of(db: sqlite3.Connection, item: Cid) -> set[str]:
     """List all folders that an item has ever had."""
-    records = [held.record for held in records_of(db, item)]
+    records = [held.record for held in state_records_of(db, item)]
     stated = (one.body.path for one in records if isinstance(one.body, Item))
     placed = (read_placement(one).path for one in records if one.kind == PLACE)
     return {path for path in (*stated, *placed) if path is not None}

@@ -151,7 +151,7 @@ def _drafts(
         ]
 
     # Files are read while no snapshot of the database is held.
-    parsed = [(one, plan, _unchanged_content(scan, one)) for one, plan in env.store.read_now(due)]
+    parsed = [(one, plan, _unchanged_content(scan, one)) for one, plan in env.store.read_blocking(due)]
 
     def work(db: sqlite3.Connection) -> list[tuple[int, UnsignedVersion]]:
         return [
@@ -161,7 +161,7 @@ def _drafts(
             and (draft := draft_with_links(db, plan, file, targets_of(scan, one), people.me)) is not None
         ]
 
-    return env.store.read_now(work)
+    return env.store.read_blocking(work)
 
 
 def _plan(db: sqlite3.Connection, files: BlockFiles, one: ScannedFile, people: PeopleView) -> FilePlan | None:

@@ -16,8 +16,12 @@ from pknd.formats.capture.files.clutter import NEVER_TAKEN, clutter_by_content, 
 from pknd.formats.capture.files.folder import FoundFile, Memory
 from pknd.formats.capture.secrets.files import secret_by_entries, secret_folder
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.sources.kept_back import Extent, Kept, Reason, known_states, place_of
-from pknd.storage.store.sources.source_files import audience_of_source, places_below, sources_with_content
+from pknd.storage.store.sources.kept_back import Extent, KeptBackFile, Reason, hash_path, known_file_states
+from pknd.storage.store.sources.source_files import (
+    audience_of_source,
+    source_paths_below,
+    sources_with_content,
+)
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.file_marks import marks_of, state_of
 
@@ -81,13 +85,13 @@ def folder_entries(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     return entries
 
 
-def new_rows(store: Store, entries: Sequence[RememberedPath]) -> list[Kept]:
+def new_rows(store: Store, entries: Sequence[RememberedPath]) -> list[KeptBackFile]:
     """Make the rows of the entries that the memory lacks, or has in another state."""
     if not entries:
         return []
-    entries = [*entries, *store.read_now(lambda db: list(_published_in_trees(db, entries)))]
-    places = [place_of(entry.path) for entry in entries]
-    known = store.read_now(lambda db: known_states(db, places))
+    entries = [*entries, *store.read_blocking(lambda db: list(_published_in_trees(db, entries)))]
+    places = [hash_path(entry.path) for entry in entries]
+    known = store.read_blocking(lambda db: known_file_states(db, places))
     rows = []
     for entry, place in zip(entries, places, strict=True):
         if known and _is_known(entry, place, known):
@@ -97,7 +101,7 @@ def new_rows(store: Store, entries: Sequence[RememberedPath]) -> list[Kept]:
         if (marks := marks_of(entry.path, reads=entry.reads)) is not None:
             row = marks.kept(entry.reason, extent=entry.extent)
             rows.append(row._replace(state=marks.state + entry.extent.encode()))
-    return store.read_now(lambda db: [_without_shared_content(db, row) for row in rows])
+    return store.read_blocking(lambda db: [_without_shared_content(db, row) for row in rows])
 
 
 def _is_known(entry: RememberedPath, place: bytes, known: set[object]) -> bool:
@@ -114,11 +118,12 @@ def _published_in_trees(
     for entry in entries:
         if entry.extent is Extent.TREE:
             yield from (
-                RememberedPath(os.fsdecode(path), entry.reason) for path in places_below(db, Path(entry.path))
+                RememberedPath(os.fsdecode(path), entry.reason)
+                for path in source_paths_below(db, Path(entry.path))
             )
 
 
-def _without_shared_content(db: sqlite3.Connection, row: Kept) -> Kept:
+def _without_shared_content(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
     """Leave out a content that others have, as that of a shared note's backup."""
     twins = sources_with_content(db, row.content) if row.content else ()
     is_shared = any(audience_of_source(db, twin) not in (None, PRIVATE) for twin in twins)

@@ -23,7 +23,7 @@ from pknd.library.sources.files import digest_of_content
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
@@ -78,7 +78,7 @@ class ReturningFile:
             return Return(noted)
         if not may_edit(state, people):
             return Return(alike, _LOCKED)
-        held = {cid_text(one.record.id): one.record for one in versions(db, state.item) if one.shown}
+        held = {cid_text(one.record.id): one.record for one in stored_versions(db, state.item) if one.shown}
         if (base := held.get((self.origin and self.origin.version) or "")) is None:
             obstacle = _NO_BASE if not self.origin else ERASED_NOTICE if state.max_level else _ABSENT
             return Return(alike, "" if self.again else obstacle)

@@ -21,7 +21,7 @@ from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.sources.files import digest_of_content
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, sources_below
 from pknd.transfer.importing.converted_exports import Export
@@ -119,7 +119,7 @@ class _Judge:
         return None, "", frozenset()
 
     def _earlier(self, source: Source) -> tuple[str, frozenset[str]]:
-        held = get(self._db, source.record) or current_version(self._db, source.item)
+        held = get_record(self._db, source.record) or current_version(self._db, source.item)
         if held is None or not isinstance(item := held.record.body, Item):
             return "", frozenset()
         return item.title, _words(item.excerpt) - _words(item.title)

@@ -53,21 +53,21 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import is_withdrawn
-from pknd.storage.store.sources.imports import roots_of
+from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
     audience_of_source,
     has_sources,
-    retracted_texts,
-    shown_by,
+    imported_items_linking_to,
+    retracted_fingerprints,
     source_at,
     sources_below,
     was_any_retracted,
     was_retracted,
 )
 from pknd.storage.store.sources.standalone import is_standalone
-from pknd.storage.store.sources.uploads import withdrawn_from
+from pknd.storage.store.sources.uploads import withdrawn_items_outside
 from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.file_marks import head_of
 from pknd.transfer.importing.former_addresses import FormerAddresses
@@ -408,7 +408,7 @@ class ImportScan:
         others = {item for number, item in self.items.items() if number not in self.files}
         for one in self.files.values():
             if one.is_shown and one.source is not None:
-                for item, audience in shown_by(db, one.source.item):
+                for item, audience in imported_items_linking_to(db, one.source.item):
                     if item in others:
                         self._note_shown(one.number, audience)
 
@@ -611,7 +611,7 @@ def begin_scan(
     for path in paths:
         if path in converted.folders:
             continue
-        roots += [path if path.is_dir() else path.parent, *roots_of(db, path)]
+        roots += [path if path.is_dir() else path.parent, *import_roots_of(db, path)]
         if (vault := vault_of(path)) is not None:
             roots.append(vault)
     teams = TeamFiles()
@@ -634,13 +634,13 @@ def begin_scan(
         people=people,
         typed=frozenset(paths),
         widen=request.widen,
-        withdrawn=withdrawn_from(db, request.audience)
+        withdrawn=withdrawn_items_outside(db, request.audience)
         if request.audience and request.audience != PRIVATE and any(is_uploaded(one / "-") for one in paths)
         else (),
         saved=SavedFiles(db),
         retracted=None
         if request.again or not was_any_retracted(db)
-        else FingerprintIndex((one, True) for one in retracted_texts(db)),
+        else FingerprintIndex((one, True) for one in retracted_fingerprints(db)),
         bookmarks=KnownBookmarks(people.me) if converted.exports else None,
         converted=converted,
     )

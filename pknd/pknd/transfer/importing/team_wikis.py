@@ -32,8 +32,8 @@ from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.remarks.quotes import to_record_quote
 from pknd.library.remarks.service import validate_text
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
-from pknd.storage.store.records.remarks import name_of, remarks_on
+from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.remarks import first_version_id, remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import IMPORTED_COMMENT
 from pknd.storage.store.sources.source_files import source_at
@@ -80,7 +80,7 @@ def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> Folde
         tree = state.circle or OWN_TREE
         for among, is_marked in ((PINS_FOLDER, file.pinned), (TEMPLATES_FOLDER, file.template)):
             mark = f"{among}/{cid_text(state.item)}"
-            if is_marked and state.circle and setting_of(db, tree, mark).titled < 0:
+            if is_marked and state.circle and folder_setting_of(db, tree, mark).title_time < 0:
                 filing.set_folder(tree, mark, title="pinned")
         # The wiki may lie below a folder now. A page may have moved, or the user has shared no folder names.
         old, new = (file.folder or TOP).rstrip("/"), (state.path or TOP).rstrip("/")
@@ -89,10 +89,13 @@ def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> Folde
         if file.rank and not state.position.rank and state.path:
             filing.items[state.item] = Placement(path=state.path, rank=file.rank)
         for path in index.folders.keys() & trail(old or TOP)[1:]:
-            folder, setting = index.folders[path], setting_of(db, tree, here := new.removesuffix(old) + path)
-            if folder.title and setting.titled < 0:
+            folder, setting = (
+                index.folders[path],
+                folder_setting_of(db, tree, here := new.removesuffix(old) + path),
+            )
+            if folder.title and setting.title_time < 0:
                 filing.set_folder(tree, here, title=folder.title)
-            if folder.rank and setting.ranked < 0:
+            if folder.rank and setting.rank_time < 0:
                 filing.set_folder(tree, here, rank=folder.rank)
     return filing
 
@@ -103,8 +106,12 @@ async def _write_comments(
     """Write the comments that a page lacks, and return the problems."""
     held = (await env.store.read(partial(remarks_on, item=state.item, now=env.now()))).comments
     # A colleague may have imported the same export.
-    written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
-    texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
+    written = {cid_text(first_version_id(one.record)): first_version_id(one.record) for one in held}
+    texts = {
+        body.text: first_version_id(one.record)
+        for one in held
+        if isinstance(body := one.record.body, Comment)
+    }
     draft = partial(
         UnsignedRecord, "comment", state.audience, state.item, preconditions=[not_ended_or_erased(state)]
     )

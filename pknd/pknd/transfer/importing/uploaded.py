@@ -33,7 +33,7 @@ class UploadFolders:
     def new_folder(self) -> Path:
         """Make a folder whose files are copied when they are published; blocking. A start deletes it."""
         name = UPLOAD_PREFIX + self._env.random_bytes(UPLOAD_ID_BYTES).hex()
-        return canonical_path(self._env.store.files.new_folder(name))
+        return canonical_path(self._env.store.files.make_temporary_folder(name))
 
     def check_room(self, size: int) -> None:
         self._publisher.check_free_bytes(size)

@@ -10,7 +10,7 @@ from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES
 from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import decode_stored
 from tests.support.audience_changes import change_audience
 from tests.support.authoring import seen
 from tests.support.forms import submit
@@ -41,7 +41,7 @@ async def hand_over(giver, taker, item, *kinds):
         " JOIN record seal ON seal.inner = opened.rowid WHERE opened.item = ? ORDER BY opened.rowid"
     )
     rows = await giver.env.store.read(lambda db: db.execute(query, (parse_cid(item),)).fetchall())
-    records = [(decoded(seal), decoded(opened)) for seal, opened, kind in rows if kind in kinds]
+    records = [(decode_stored(seal), decode_stored(opened)) for seal, opened, kind in rows if kind in kinds]
     assert records
     await taker.env.store.write(
         lambda db: [ingest(db, seal, now=taker.env.now(), inner=opened) for seal, opened in records]

@@ -10,7 +10,7 @@ from lxml import html
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from tests.support.authoring import TEXT, friends, reaches, seen
 from tests.support.forms import submit
 from tests.support.inside import Inside
@@ -121,7 +121,7 @@ async def test_an_edit_of_an_item_that_has_left_the_machine_is_kept(browser: Bro
 @pytest.mark.slow
 async def test_a_path_in_a_very_long_text_attaches_nothing(anna: Inside, tmp_path: Path) -> None:
     text, path = "![](passport.png)\n\n", tmp_path / "long.md"
-    path.write_text(text + ("x" * 1023 + "\n") * (SHOWN_TEXT_BYTES // 1024), "utf-8")
+    path.write_text(text + ("x" * 1023 + "\n") * (MAX_SHOWN_TEXT_BYTES // 1024), "utf-8")
     note = await anna.daemon.library.items.publish(PublishRequest(path=str(path)))
     (tmp_path / "passport.png").write_bytes(photo("PNG"))
     await anna.daemon.library.items.edit(note.item, EditRequest(text=text, files_in=str(tmp_path)))

@@ -47,10 +47,10 @@ async def cost_of_view(browser: Browser, item: str) -> Counter[str]:
         return read(store, run)
 
     await settle()
-    before = sum(lookup.decoded.cache_info()[:2])
+    before = sum(lookup.decode_stored.cache_info()[:2])
     with patch.object(Store, "read", counted):
         assert (await browser.get(f"/items/{item}", **{"Sec-Fetch-Dest": "empty"}))[0] == 200
-    counts["decodes"] = sum(lookup.decoded.cache_info()[:2]) - before
+    counts["decodes"] = sum(lookup.decode_stored.cache_info()[:2]) - before
     return counts
 
 

@@ -30,8 +30,8 @@ from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.versions import set_near_authors
 from pknd.storage.store.social.people import forget_opinion, set_opinion
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
@@ -77,7 +77,7 @@ class Reader:
 
     async def takes(self, *records: Record) -> None:
         await self.env.store.write(
-            lambda db: ingest_many(db, [Arrival(record) for record in records], now=self.now)
+            lambda db: ingest_many(db, [IncomingRecord(record) for record in records], now=self.now)
         )
 
     async def knows(self, *people: Person) -> None:
@@ -92,7 +92,7 @@ class Reader:
             for person in people:
                 set_opinion(db, person.author, trust, person.name, self.now)
             self.view = read_view(db, self.env.keys.author, max_disk=2**30, now=self.now)
-            set_near(db, self.view.near)
+            set_near_authors(db, self.view.near)
 
         await self.env.store.write(work)
 

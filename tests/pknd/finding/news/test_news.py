@@ -17,7 +17,7 @@ from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.finding.news.collector import MATCH_QUEUE_SIZE, MAX_WATCHERS
 from pknd.storage.store.news import unread as store_news
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.settings import DOUBTED_AUTHOR
 from tests.pknd.finding.news.conftest import Reader, titles, told
@@ -206,14 +206,14 @@ async def test_a_row_that_was_given_before_is_news_as_any_other(reader: Reader, 
     await reader.news.mark_seen(news.upto)
 
     def row(db: sqlite3.Connection) -> int:
-        held = get(db, first.id)
+        held = get_record(db, first.id)
         assert held is not None
         return held.rowid
 
     before = await reader.env.store.read(row)
     await reader.env.store.write(lambda db: remove_records(db, [before]))
     await reader.takes(second)
-    held = await reader.env.store.read(lambda db: get(db, second.id))
+    held = await reader.env.store.read(lambda db: get_record(db, second.id))
     assert held is not None and held.rowid == before
     assert await reader.told() == [("published", "Leeway")]
 

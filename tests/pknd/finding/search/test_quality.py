@@ -16,7 +16,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -47,7 +47,7 @@ def test_answers_from_summaries_are_as_good_as_a_central_index(db: sqlite3.Conne
             db,
             query,
             statistics_of(db, query),
-            Filter(now=NOW),
+            ItemFilter(now=NOW),
             limit=10,
             text_of=lambda _db, _held: None,
             distances={anna.author: 1},

@@ -25,7 +25,7 @@ from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.audience_changes import PICTURE, change_audience, imported, lists, write
 from tests.support.authoring import friends, reaches, refused, seen
 from tests.support.inside import Inside
@@ -46,7 +46,9 @@ async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
 
 
 def records_of(daemon: Daemon) -> bytes:
-    rows = daemon.storage.env.store.read_now(lambda db: db.execute("SELECT block FROM record").fetchall())
+    rows = daemon.storage.env.store.read_blocking(
+        lambda db: db.execute("SELECT block FROM record").fetchall()
+    )
     return b"".join(block for (block,) in rows)
 
 
@@ -278,6 +280,6 @@ async def test_a_move_shares_no_key_and_no_id_of_a_namesake(anna: Inside, tmp_pa
     await write(ann, "# Plan\n\n[[Diary]]", "public")
     for audience in ("trusted", "public"):
         new = await change_audience(ann, "Plan", audience)
-        held = await anna.env.store.read(partial(get, cid=parse_cid(new.id)))
+        held = await anna.env.store.read(partial(get_record, cid=parse_cid(new.id)))
         assert held is not None and bytes(short_id(parse_cid(diary.id))) not in held.record.block
         assert (await seen(ann, new.id)).targets == {"[[Diary]]": diary.item}

@@ -27,8 +27,8 @@ from pknd.daemon import Daemon
 from pknd.library.editing.copies import require_item_body
 from pknd.library.editing.filing import place_items, save_folder_settings
 from pknd.social.trust.audiences import find_audience
-from pknd.storage.store.records.folder_settings import setting_of
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.folder_settings import folder_setting_of
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.states import state_of
 from tests.support import inside_node
 from tests.support.audience_changes import PICTURE, change_audience, lists, write
@@ -150,8 +150,8 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
             and first.item in second.targets.values()
         )
         there, board = cem.storage.env.store, find_audience(view, "board")
-        assert there.read_now(lambda db: setting_of(db, board, "/staff/money")).title == "Money"
-        assert there.read_now(lambda db: state_of(db, parse_cid(first.item))).position.rank == "m"
+        assert there.read_blocking(lambda db: folder_setting_of(db, board, "/staff/money")).title == "Money"
+        assert there.read_blocking(lambda db: state_of(db, parse_cid(first.item))).position.rank == "m"
         assert (await seen(ben, hiring.item)).title == "Erased"
 
         for _ in range(2):
@@ -202,7 +202,7 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
         done = await ann.library.audience_changer.change("secret/hr/", asked)
         assert "lacks" not in str(done.plan) and "the trash of team keeps 1 page of this folder" in done.plan
         [new] = (parse_cid(one.item) for one in done.moved)
-        [version] = ann.storage.env.store.read_now(lambda db: versions(db, new))
+        [version] = ann.storage.env.store.read_blocking(lambda db: stored_versions(db, new))
         body = require_item_body(version)
         assert (body.path, body.formerly, body.source, body.owner) == ("/hr", None, None, None)
 

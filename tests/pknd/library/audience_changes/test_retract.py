@@ -100,7 +100,7 @@ async def test_an_item_that_was_left_to_others_goes_with_its_folder(tmp_path: Pa
         await _retracted(daemon, RetractRequest(paths=(str(garden),)))
         assert await _titles(daemon) == ["Note 0"]
         left = "SELECT 1 FROM setting WHERE key LIKE 'left-item:%'"
-        assert anna.env.store.read_now(lambda db: db.execute(left).fetchone()) is None
+        assert anna.env.store.read_blocking(lambda db: db.execute(left).fetchone()) is None
 
 
 @pytest.mark.slow

@@ -22,7 +22,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.authoring import hits, refused, seen, text_of
 from tests.support.disk import files_with
 from tests.support.folders import imported, write
@@ -253,7 +253,7 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         item = await page(ann, TEXT)
         edit = await change(cy, item, "desk", "counter")
         await settle()
-        found = await ben.env.store.read(lambda db: get(db, parse_cid(item)))
+        found = await ben.env.store.read(lambda db: get_record(db, parse_cid(item)))
         assert found
         first = found.record
         text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
@@ -324,7 +324,7 @@ async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) 
         files = {}
         async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, ben, cy):
             for person in (ben, cy):
-                found = await person.env.store.read(lambda db: get(db, parse_cid(item)))
+                found = await person.env.store.read(lambda db: get_record(db, parse_cid(item)))
                 assert found and found.record.audience
                 audience = found.record.audience
                 chart = replace(capture_markdown("Chart.\n", fallback_title=person.name), name="chart.txt")
@@ -337,7 +337,7 @@ async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) 
         assert (await seen(ben.daemon, files["Ben"])).audience == "private"
         await refused(seen(ann.daemon, files["Cy"]), ErrorCode.RETRACTED)
         assert (await seen(cy.daemon, files["Cy"])).audience == "private"
-        assert not await ann.env.store.read(lambda db: get(db, parse_cid(files["Ben"])))
+        assert not await ann.env.store.read(lambda db: get_record(db, parse_cid(files["Ben"])))
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.sign_offs.proof import check_proof
 from pknd.library.references import find_item
-from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.contents.reading import read_payload
 from tests.support.authoring import refused, seen, text_of
 from tests.support.disk import files_with
 from tests.support.forging import interrupt_move
@@ -43,7 +43,7 @@ async def proven(person, file):
     store = person.env.store
     payload = body_of((await store.read(lambda db: find_item(db, file))).record).payload
     assert payload is not None
-    proof = check_proof(await store.read(lambda db: read_whole(db, store.files, payload)))
+    proof = check_proof(await store.read(lambda db: read_payload(db, store.files, payload)))
     return proof.contents[0].decode(), len(proof.file.marks)
 
 

@@ -56,7 +56,7 @@ async def test_a_name_goes_from_a_team_its_drafts_and_on_request_its_sections(tm
         assert {("Plan", "inside-words"), ("Pay", "elsewhere")} <= {
             (one.title, one.reason) for one in done.left
         }
-        assert (await store.read(private_drafts))[0].present.text == "Invite [erased]."
+        assert (await store.read(private_drafts))[0].content.text == "Invite [erased]."
         assert (await seen(ann.daemon, staff)).tags == ("markets",)
 
         assert {one.reason for one in (await erase(sections=True)).left} == {"inside-words"}

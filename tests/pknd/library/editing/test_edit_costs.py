@@ -16,9 +16,9 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records import lookup
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import refresh_stale
+from pknd.storage.store.records.versions import refresh_stale_items
 from pknd.storage.store.store import Store
 from tests.protocol.pages.members import CIRCLE, payload_of, person
 from tests.support.inside import Inside
@@ -43,11 +43,11 @@ def counting(work: Any, counts: Counter[str]) -> Any:
     def counted(db: sqlite3.Connection) -> Any:
         db.set_trace_callback(lambda _: counts.update(["statements"]))
         db.set_progress_handler(lambda: counts.update(["steps"]), 1)
-        before = lookup.decoded.cache_info()
+        before = lookup.decode_stored.cache_info()
         try:
             return work(db)
         finally:
-            after = lookup.decoded.cache_info()
+            after = lookup.decode_stored.cache_info()
             counts["decodes"] += after.hits + after.misses - before.hits - before.misses
             db.set_trace_callback(None)
             db.set_progress_handler(None, 1)
@@ -77,7 +77,7 @@ async def test_an_edit_reads_little_however_long_the_history(
 
         monkeypatch.setattr(Store, name, watched)
 
-    for name in ("read", "read_now", "write"):
+    for name in ("read", "read_blocking", "write"):
         watch(name)
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running():
@@ -114,7 +114,7 @@ def test_a_received_version_and_its_text_need_no_history(db: sqlite3.Connection,
             "page", body, time=NOW + number, audience=CIRCLE, item=item, replaces=replaces
         )
         earlier.append(version)
-        arrival = Arrival(writer.sealed(version, EPOCH, number), version)
+        arrival = IncomingRecord(writer.sealed(version, EPOCH, number), version)
         counts = [Counter[str](), Counter[str]()]
         counting(lambda db, arrival=arrival: ingest_many(db, [arrival], now=NOW), counts[0])(db)
         counting(lambda db, cid=version.id: _complete(db, cid), counts[1])(db)
@@ -132,4 +132,4 @@ def test_a_received_version_and_its_text_need_no_history(db: sqlite3.Connection,
 def _complete(db: sqlite3.Connection, version: Cid) -> None:
     query = "UPDATE payload SET complete = 1 WHERE record = (SELECT rowid FROM record WHERE id = ?)"
     db.execute(query, (version,))
-    refresh_stale(db)
+    refresh_stale_items(db)

@@ -197,7 +197,9 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         assert "the folder '/it' has or had the words" in done.warnings[0]
         assert [one.name for one in (await seen(ben.daemon, "Door")).linked] == ["[erased].svg"]
         assert await listed(ben, attachments=False) == ["Door", "Key [erased]", "VPN"]
-        names = ben.daemon.storage.env.store.read_now(lambda db: [one.file.names for one in all_sources(db)])
+        names = ben.daemon.storage.env.store.read_blocking(
+            lambda db: [one.file.names for one in all_sources(db)]
+        )
         assert "qqsesame" not in str(names) and "VPN" in str(names)
         assert "erase words" in await refused(run(ben, words="Door", circle=CIRCLE), ErrorCode.NOT_YOURS)
 

@@ -18,10 +18,10 @@ from pkn_protocol.records.ids import cid_text, parse_cid, raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
 from pknd.library.versions.successors import order_replaced_ids
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import versions
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.lookup import stored_versions
+from pknd.storage.store.records.versions import set_near_authors
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
@@ -120,7 +120,7 @@ async def test_without_the_text_that_both_changed_every_difference_has_marks(tmp
     async with inside.running() as ann:
         payload = Payload("text/markdown", len(TEXT), raw_cid(TEXT.encode()))
         page = chiara.note("Rye", kind="page", time=inside.now(), payload=payload)
-        arrivals = [Arrival(chiara.device_record()), Arrival(page)]
+        arrivals = [IncomingRecord(chiara.device_record()), IncomingRecord(page)]
         await inside.env.store.write(lambda db: ingest_many(db, arrivals, now=inside.now()))
         ref = cid_text(page.id)
         await ann.library.items.edit(ref, EditRequest(text=TEXT.replace("230", "240"), base=ref))
@@ -200,7 +200,7 @@ async def test_the_version_of_a_stranger_is_hidden_until_somebody_takes_it_over(
         page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
         first = parse_cid(page.id)
         record = chiara.note("Rye, by Chiara", kind="page", time=inside.now(), item=first, replaces=(first,))
-        arrivals = [Arrival(chiara.device_record()), Arrival(record)]
+        arrivals = [IncomingRecord(chiara.device_record()), IncomingRecord(record)]
         await inside.env.store.write(lambda db: ingest_many(db, arrivals, now=inside.now()))
         strange, own = (await ann.library.items.history(page.id)).versions
         assert (strange.hidden, strange.head, own.hidden, own.head) == ("stranger", False, None, True)
@@ -237,12 +237,12 @@ def test_a_reader_who_sees_few_authors_has_one_current_version(
     """Chiara wrote twenty versions between Anna's and Bruno's, and the reader does not know her."""
     for person in (anna, bruno, chiara):
         person.join(db)
-    set_near(db, [bruno.author])
+    set_near_authors(db, [bruno.author])
     page = anna.note("Page", kind="page")
     ingest(db, page, now=NOW)
     newest = page
     for number, person in enumerate([*[chiara] * 20, bruno]):
-        held = versions(db, page.id)
+        held = stored_versions(db, page.id)
         newest = person.note(
             f"Page {number}",
             kind="page",
@@ -251,7 +251,7 @@ def test_a_reader_who_sees_few_authors_has_one_current_version(
             replaces=order_replaced_ids(held, [newest.id]),
         )
         ingest(db, newest, now=NOW)
-    assert [one.record.id for one in versions(db, page.id) if one.head] == [newest.id]
+    assert [one.record.id for one in stored_versions(db, page.id) if one.head] == [newest.id]
 
 
 @pytest.mark.slow

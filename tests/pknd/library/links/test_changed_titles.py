@@ -28,9 +28,9 @@ async def page(daemon: Daemon, title: str, text: str = "Words.") -> str:
 async def place(daemon: Daemon, item: str, path: str | None = None) -> None:
     """Move an item, or put it into the trash."""
     store, publisher = daemon.storage.env.store, daemon.library.publisher
-    state = store.read_now(lambda db: state_of(db, parse_cid(item)))
+    state = store.read_blocking(lambda db: state_of(db, parse_cid(item)))
     placement = Placement(path=path) if path else Placement(trash=state.heads)
-    draft = store.read_now(lambda db: draft_placement(db, state, placement))
+    draft = store.read_blocking(lambda db: draft_placement(db, state, placement))
     await publisher.commit([draft])
 
 

@@ -43,7 +43,7 @@ async def leave_draft(person: Inside, item: str, *steps: str) -> None:
 
 async def kept(person: Inside) -> list[str]:
     query = "SELECT item FROM kept_copy"
-    items = person.env.store.read_now(lambda db: db.execute(query).fetchall())
+    items = person.env.store.read_blocking(lambda db: db.execute(query).fetchall())
     return [(await seen(person.daemon, cid_text(item))).text or "" for (item,) in items]
 
 
@@ -85,13 +85,13 @@ async def test_a_draft_outlasts_a_restore_and_a_repair_and_its_words_a_move(
         await ada.start()
         await leave_draft(ada, item, step(5, " and carp"))
         await ada.stop()
-        monkeypatch.setattr(repair, "check", lambda _: repair.Repair("damaged"))
+        monkeypatch.setattr(repair, "check", lambda _: repair.RepairReport("damaged"))
         assert repair.repair(ada.folder, now=ada.now()).repaired
         await ada.start()
         await change_audience(ada.daemon, item, "private")
         await settle(20)  # The closed tab first gets some seconds to save its text.
         [note] = await kept(ada)
-        assert "pike and carp" in note and not ada.env.store.read_now(draft_rows)
+        assert "pike and carp" in note and not ada.env.store.read_blocking(draft_rows)
 
 
 @pytest.mark.long
@@ -133,4 +133,4 @@ async def test_a_flood_is_bounded_and_slows_only_its_sender(tmp_path: Path) -> N
                 await live.receive(connection, m.Steps(room.item, room.session.tree.key, (batch,)))  # type: ignore[union-attr]
             assert ada.env.monotonic() - began > 1
             await settle()
-            assert len(room.drafts) <= 5 and len(ada.env.store.read_now(draft_rows)) <= 5
+            assert len(room.drafts) <= 5 and len(ada.env.store.read_blocking(draft_rows)) <= 5

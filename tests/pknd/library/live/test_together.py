@@ -82,7 +82,7 @@ async def test_a_meeting_ends_in_versions_that_name_its_writers(tmp_path: Path) 
         async with apart([ada], [ben, cleo]):
             await settle()
         await settle(620)
-        assert not any(one.env.store.read_now(draft_rows) for one in (ada, ben, cleo))
+        assert not any(one.env.store.read_blocking(draft_rows) for one in (ada, ben, cleo))
         assert tap.frames and not tap.came(parse_cid(item))
 
 

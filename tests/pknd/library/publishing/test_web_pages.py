@@ -12,7 +12,7 @@ from pkn_protocol.control.bookmarks import BookmarkFilter
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
-from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.authoring import PAGE, finds, friends, hits, keep, reaches, seen
 from tests.support.inside import Inside
 from tests.support.media_files import pdf
@@ -26,7 +26,7 @@ TITLE = "Tides & moons"
 
 async def stored_page(daemon: Daemon) -> bytes:
     """Return the beginning of a saved page as it is stored."""
-    held = await daemon.storage.env.store.read(lambda db: list(of_kind(db, "hidden")))
+    held = await daemon.storage.env.store.read(lambda db: list(records_of_kind(db, "hidden")))
     data = held[-1].record.extra["data"]
     assert isinstance(data, bytes)
     return data[:40]

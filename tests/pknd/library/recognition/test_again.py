@@ -59,7 +59,7 @@ async def scanned(person: Inside, file: Path, *texts: str, audience: str = CIRCL
 
 
 async def write(person: Inside, item: str, *parts: RecognisedPart) -> None:
-    held = person.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
+    held = person.env.store.read_blocking(lambda db: current_version(db, parse_cid(item)))
     assert held is not None
     await person.daemon.library.publisher.commit(recognised_word_drafts(held.record, parts))
 
@@ -226,9 +226,9 @@ async def test_a_failure_within_an_earlier_paragraph_of_speech_keeps_it(tmp_path
         await write(
             anna, item, RecognisedPart(0, 60, (Paragraph(0, "Old first"), Paragraph(30, "Old last")), True)
         )
-        held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
+        held = anna.env.store.read_blocking(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
-        old = anna.env.store.read_now(lambda db: stored_words(db, held.record))
+        old = anna.env.store.read_blocking(lambda db: stored_words(db, held.record))
         with pytest.raises(FileFailed):
             await replace_words(daemon.library.publisher, held.record, old, 1, steps, pytest.fail)
         await settle()
@@ -327,7 +327,7 @@ async def test_a_gap_that_a_better_reading_fills_is_gone_despite_a_later_correct
 
     async with wiki(tmp_path, "Anna") as (anna,):
         item = await scanned(anna, tmp_path / "a.pdf", "Good morning")
-        state, held = anna.env.store.read_now(
+        state, held = anna.env.store.read_blocking(
             lambda db: (state_of(db, parse_cid(item)), current_version(db, parse_cid(item)))
         )
         assert held is not None
@@ -429,7 +429,7 @@ async def test_a_recording_is_heard_again_up_to_its_corrected_minutes(tmp_path):
     said = {1: "The elephant is sleeping in the garden.", 9: "My brother went to the doctor."}
     async with (anna := Inside("Anna", tmp_path)).running() as daemon:
         item = await publish(anna, speech(tmp_path / "talk.ogg", said), "private")
-        held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
+        held = anna.env.store.read_blocking(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
         parts = [
             RecognisedPart(0, 8, (Paragraph(0, "Elegant"),)),

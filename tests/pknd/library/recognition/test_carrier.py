@@ -412,7 +412,7 @@ async def test_words_count_only_from_the_owner_or_a_writer(tmp_path):
             assert not (await shown(bruno, item)).may_correct
             with pytest.raises(DomainError, match="only its author, or a writer"):
                 await bruno.daemon.library.corrections.correct(item, CorrectRequest("Thanks", "Ciao"))
-        held = bruno.env.store.read_now(lambda db: current_version(db, parse_cid(public)))
+        held = bruno.env.store.read_blocking(lambda db: current_version(db, parse_cid(public)))
         assert held is not None
         await bruno.daemon.library.publisher.commit(recognised_word_drafts(held.record, [forged]))
         await settle()

@@ -90,7 +90,7 @@ async def test_work_resumes_behind_the_last_part_despite_a_missing_language(tmp_
     anna = Inside("Anna", tmp_path)
     async with anna.running() as daemon:
         item = await publish(anna, scan(tmp_path / "book.pdf", "Preface", "Appendix"), "private")
-        held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
+        held = anna.env.store.read_blocking(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
         await daemon.library.publisher.commit(
             recognised_word_drafts(held.record, [RecognisedPart(0, 2000, (Paragraph(1000, "Prior"),))])

@@ -35,11 +35,11 @@ from pknd.library.remarks.relay import RemarkRelay
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.salvage import salvage
-from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.floors import Floor, raise_author_floor
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.relayed import MAX_RELAYED_REMARKS
-from pknd.storage.store.records.sums import PeriodRow, add_to_sum, held_of
+from pknd.storage.store.records.sums import PeriodRow, add_to_sum, quota_usage_of
 from pknd.storage.store.social.circles import add_epoch, latest_grants
 from pknd.storage.store.social.people import devices_of, set_opinion
 from tests.support.empty_store import new_database
@@ -174,7 +174,7 @@ def test_all_readers_have_the_same_remarks_in_any_order(history: list[Record], r
                 words = next(part for part in record.block.split(b"words number ")[1:])[:2]
                 assert not any(b"words number " + words in block for block in held)
         # What does not count any more takes no room in the sums either.
-        assert held_of(of_reader, BRUNO.author).records == 0
+        assert quota_usage_of(of_reader, BRUNO.author).records == 0
         assert {record.id for record in writer.travelling()} == {
             Cid(cid) for (cid,) in of_reader.execute("SELECT id FROM record WHERE wire")
         }
@@ -231,7 +231,7 @@ def test_a_remark_outlives_its_sealed_record_at_its_author_while_it_is_passed_on
     said = comment("Kept")
     writer.take(said)
     writer.pass_on()
-    forget_below(writer.db, BRUNO.author, Floor(NOW + 1, said.id))
+    raise_author_floor(writer.db, BRUNO.author, Floor(NOW + 1, said.id))
     assert counting(writer.db) == {said.id}
     assert writer.pass_on() == 0
 
@@ -249,7 +249,7 @@ def test_only_the_author_of_an_item_can_pass_a_remark_on(owner: Person, item_fir
         records = [item, ANNA.sealed(relayed, TRUSTED)]
         take_in(db, records if item_first else records[::-1])
         assert counting(db) == ({said.id} if owner is ANNA else set())
-        assert (get(db, said.id) is not None) is (owner is ANNA)
+        assert (get_record(db, said.id) is not None) is (owner is ANNA)
         # Bruno himself is not known by it, nor is his device.
         assert devices_of(db, BRUNO.author) == []
 
@@ -264,7 +264,7 @@ def test_the_authors_retraction_of_the_item_takes_all_of_it_away(writer: Writer)
         back = ANNA.record("retraction", Retraction(), item=ITEM.id, audience="trusted", time=NOW + 5)
         take_in(db, [ANNA.sealed(back, TRUSTED, 9)])
         assert not counting(db)
-        assert held_of(db, ANNA.author).records == 1 + len(latest_grants(db, ANNA.author, TRUSTED.tag))
+        assert quota_usage_of(db, ANNA.author).records == 1 + len(latest_grants(db, ANNA.author, TRUSTED.tag))
         take_in(db, writer.travelling())
         assert not counting(db)
 
@@ -285,7 +285,7 @@ def test_a_home_of_an_earlier_program_learns_what_was_passed_on(writer: Writer, 
         # As that program has left them.
         for record in [one for one in before if isinstance(one.body, Sealed)]:
             inner = open_sealed(record, TRUSTED)
-            if inner.kind == KIND and get(db, inner.id) is None:
+            if inner.kind == KIND and get_record(db, inner.id) is None:
                 db.execute("DELETE FROM retracted_record WHERE id = ?", (inner.id,))
                 numbers = [insert_unread(db, one) for one in (inner, record)]
                 db.execute("UPDATE record SET inner = ? WHERE rowid = ?", numbers)

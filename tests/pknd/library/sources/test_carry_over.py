@@ -15,7 +15,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item, Record
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside
 
 GERMAN = "Die Schlehe ist ein Strauch, und ihre Früchte sind erst nach dem ersten Frost genießbar. "
@@ -35,7 +35,7 @@ async def imported(one: Inside, path: Path) -> None:
 async def only_item(one: Inside) -> tuple[Record, Item]:
     [summary] = (await one.daemon.library.items.list_items(ListFilter())).items
     cid = parse_cid(summary.id)
-    held = one.env.store.read_now(lambda db: get(db, cid))
+    held = one.env.store.read_blocking(lambda db: get_record(db, cid))
     assert held is not None and isinstance(held.record.body, Item)
     return held.record, held.record.body
 

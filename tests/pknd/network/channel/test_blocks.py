@@ -23,7 +23,7 @@ from pknd.network.channel.errors import ConnectionClosed, SourceBusy
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.tls import client_context, make_certificate, server_context
-from pknd.storage.store.contents.partials import Partials
+from pknd.storage.store.contents.partials import PartialBlocks
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.inside import until
 from tests.support.party import LOOPBACK, Party, Randomness, key_of
@@ -262,7 +262,7 @@ async def fetching(
         async def fetch(*, alive: bool = True) -> bytes | None:
             if partials is None:
                 return await client.fetch(source, CID, max_bytes=most_bytes, is_alive=lambda: alive)
-            into = Partials(partials).open(CID, most_bytes=MOST)
+            into = PartialBlocks(partials).open(CID, max_bytes=MOST)
             try:
                 return (
                     into.path.read_bytes()
@@ -348,7 +348,7 @@ async def test_a_slow_sender_is_seen_to_send_long_before_a_piece_is_full(tmp_pat
     listening = await asyncio.start_server(Slow().serve, LOOPBACK, 0, ssl=context)
     source = BlockSource(LOOPBACK, listening.sockets[0].getsockname()[1], digest, TOKEN)
     client = BulkClient(Limits())
-    into = Partials(tmp_path).open(CID, most_bytes=MOST)
+    into = PartialBlocks(tmp_path).open(CID, max_bytes=MOST)
     receiving = asyncio.create_task(client.receive(source, CID, into, is_alive=lambda: True))
     await until("the beginning", lambda: into.length > 0)
     assert not receiving.done() and into.length < 100_000
@@ -513,52 +513,52 @@ async def test_a_sender_that_falls_silent_is_given_up() -> None:
 
 
 def test_only_so_many_beginnings_are_kept(tmp_path: Path) -> None:
-    partials = Partials(tmp_path)
+    partials = PartialBlocks(tmp_path)
     for number in range(80):
-        kept = partials.open(raw_cid(bytes([number])), most_bytes=MOST)
+        kept = partials.open(raw_cid(bytes([number])), max_bytes=MOST)
         kept.begin()
-        kept.take(memoryview(bytes(70_000)))
+        kept.append(memoryview(bytes(70_000)))
         kept.close()
     partials.trim()
     assert len(list(tmp_path.iterdir())) == 64
 
 
 def test_a_short_beginning_is_not_worth_a_file(tmp_path: Path) -> None:
-    short = Partials(tmp_path).open(CID, most_bytes=MOST)
+    short = PartialBlocks(tmp_path).open(CID, max_bytes=MOST)
     short.begin()
-    short.take(memoryview(b"short"))
+    short.append(memoryview(b"short"))
     short.close()
     assert list(tmp_path.iterdir()) == []
 
 
 def test_two_who_fetch_the_same_block_do_not_write_into_one_file(tmp_path: Path) -> None:
-    partials = Partials(tmp_path)
-    one, other = partials.open(CID, most_bytes=MOST), partials.open(CID, most_bytes=MOST)
+    partials = PartialBlocks(tmp_path)
+    one, other = partials.open(CID, max_bytes=MOST), partials.open(CID, max_bytes=MOST)
     for file in (one, other):
         file.begin()
-        file.take(memoryview(BLOCK[:100_000]))
+        file.append(memoryview(BLOCK[:100_000]))
     for file in (one, other):
-        file.take(memoryview(BLOCK[100_000:]))
-        assert file.is_block(CID)
+        file.append(memoryview(BLOCK[100_000:]))
+        assert file.matches_cid(CID)
         file.close()
-    assert partials.open(CID, most_bytes=MOST).path == one.path
+    assert partials.open(CID, max_bytes=MOST).path == one.path
 
 
 def test_to_let_go_twice_does_not_let_go_of_what_another_has_opened_meanwhile(tmp_path: Path) -> None:
-    partials = Partials(tmp_path)
-    one = partials.open(CID, most_bytes=MOST)
+    partials = PartialBlocks(tmp_path)
+    one = partials.open(CID, max_bytes=MOST)
     one.begin()
     one.close()
-    other = partials.open(CID, most_bytes=MOST)
+    other = partials.open(CID, max_bytes=MOST)
     one.close()
-    assert partials.open(CID, most_bytes=MOST).path != other.path
+    assert partials.open(CID, max_bytes=MOST).path != other.path
 
 
 def test_a_beginning_is_gone_on_with_by_the_next_who_opens_it(tmp_path: Path) -> None:
-    partials = Partials(tmp_path)
+    partials = PartialBlocks(tmp_path)
     for end in (100_000, MOST):
-        file = partials.open(CID, most_bytes=MOST)
+        file = partials.open(CID, max_bytes=MOST)
         file.begin()
-        file.take(memoryview(BLOCK[file.length : end]))
+        file.append(memoryview(BLOCK[file.length : end]))
         file.close()
-    assert (file.had, file.is_block(CID)) == (100_000, True)
+    assert (file.resumed_bytes, file.matches_cid(CID)) == (100_000, True)

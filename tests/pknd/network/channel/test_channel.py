@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import DeviceId, raw_cid
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
-from pknd.storage.config.settings import Listen
+from pknd.storage.config.settings import ListenAddress
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party, key_of
 from tests.support.sizes import promised
@@ -324,13 +324,13 @@ async def test_a_taken_port_is_said_in_words_and_the_default_gives_way(make: Par
     ada = await make("ada")
     bruno = Party("bruno")
     with pytest.raises(Exception, match="cannot listen on 127") as raised:
-        await bruno.start(Listen(LOOPBACK, ada.port))
+        await bruno.start(ListenAddress(LOOPBACK, ada.port))
     assert getattr(raised.value, "code", "") == "port-in-use"
 
 
 async def test_all_interfaces_share_one_port() -> None:
     party = Party("ada")
-    await party.start(Listen(None, 0))
+    await party.start(ListenAddress(None, 0))
     try:
         assert {address.rpartition(":")[2] for address in party.network.addresses} == {str(party.port)}
         with pytest.raises(ChannelError) as raised:

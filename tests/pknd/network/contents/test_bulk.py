@@ -29,10 +29,10 @@ from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.contents import block_provider, download, missing_blocks
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.missing_blocks import MissingBlocks
-from pknd.storage.store.contents.blocks import bytes_used, get_block, is_complete
+from pknd.storage.store.contents.blocks import get_block, is_complete, sum_record_bytes
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.partials import PartialFile
-from pknd.storage.store.records.lookup import get, get_row
+from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.removal import remove_records
 from tests.support.disk import small_volume
 from tests.support.inside import Inside, until
@@ -71,7 +71,7 @@ async def meet(one: Daemon, other: Daemon) -> None:
 
 async def arrived(inside: Inside, cid: Cid) -> None:
     await settle()
-    assert inside.env.store.read_now(lambda db: get(db, cid)) is not None
+    assert inside.env.store.read_blocking(lambda db: get_record(db, cid)) is not None
 
 
 async def published(one: Inside, path: Path, audience: str = "public") -> Cid:
@@ -210,7 +210,7 @@ async def test_who_has_fetched_passes_on_what_the_author_cannot_give_any_more(tm
         path = written(tmp_path, data)
         item = await published(ann, path, "trusted")
         await settle()
-        item = ben.env.store.read_now(_items)[0]
+        item = ben.env.store.read_blocking(_items)[0]
         assert await whole(ben, item) == data
         path.unlink()
         await meet(cat.daemon, ann.daemon)
@@ -253,10 +253,10 @@ async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
         await ann.daemon.social.people.untrust(did_key(cat.daemon.social.people.view.me))
         await published(ann, written(tmp_path, content("not for cat")), "trusted")
         await settle()
-        [item] = ben.env.store.read_now(_items)
+        [item] = ben.env.store.read_blocking(_items)
         await meet(cat.daemon, ann.daemon)
         assert (await fetched(ben, item)).complete
-        chunks = ben.env.store.read_now(
+        chunks = ben.env.store.read_blocking(
             lambda db: [Cid(cid) for (cid,) in db.execute("SELECT cid FROM block WHERE place = 1")]
         )
         assert len(chunks) == 12
@@ -307,7 +307,7 @@ async def test_a_reader_gets_the_beginning_while_the_rest_comes_and_may_leave(tm
 async def test_blocks_that_are_being_stored_when_their_reader_leaves_stay(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    adopted, has_left, adopt = list[Cid](), threading.Event(), BlockFiles.adopt
+    adopted, has_left, adopt = list[Cid](), threading.Event(), BlockFiles.move_into_place
 
     def slow(self: BlockFiles, blocks: list[tuple[Cid, PartialFile]]) -> None:
         adopt(self, blocks)
@@ -317,15 +317,15 @@ async def test_blocks_that_are_being_stored_when_their_reader_leaves_stay(
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, content("a leaver", 40 * MB)))
         await arrived(ben, item)
-        monkeypatch.setattr(BlockFiles, "adopt", slow)
+        monkeypatch.setattr(BlockFiles, "move_into_place", slow)
         store = ben.env.store
-        held = await store.read(lambda db: get(db, item))
+        held = await store.read(lambda db: get_record(db, item))
         assert held is not None
         async with ben.daemon.network.fetcher.follow_download(held):
             await until("a group of blocks", lambda: bool(adopted))
         has_left.set()
         await settle()
-        assert all(store.read_now(lambda db: [get_block(db, store.files, cid) for cid in adopted]))
+        assert all(store.read_blocking(lambda db: [get_block(db, store.files, cid) for cid in adopted]))
 
 
 async def test_who_does_not_answer_does_not_hold_up_the_end(
@@ -398,8 +398,8 @@ async def test_a_reader_who_leaves_with_the_last_byte_leaves_a_content_that_is_c
         has_left.set()
         await settle()
         assert not ben.daemon.network.fetcher._tasks
-        row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
-        assert ben.env.store.read_now(lambda db: is_complete(db, row))
+        row = ben.env.store.read_blocking(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
+        assert ben.env.store.read_blocking(lambda db: is_complete(db, row))
 
 
 async def test_a_reader_who_comes_while_an_abandoned_fetch_closes_gets_the_content(
@@ -472,9 +472,9 @@ async def test_a_block_that_two_have_brought_counts_once(
     def twice(self: download.ContentDownload, link: Connection, arrival: ReceivedBlock, fetched: int) -> None:
         again = arrival
         if isinstance(arrival.block, PartialFile):
-            block = self._env.store.files.partials.open(arrival.cid, most_bytes=MB)
+            block = self._env.store.files.partials.open(arrival.cid, max_bytes=MB)
             block.begin()
-            block.take(memoryview(arrival.block.path.read_bytes()))
+            block.append(memoryview(arrival.block.path.read_bytes()))
             again = ReceivedBlock(arrival.cid, block)
         came(self, link, arrival, fetched)
         came(self, link, again, fetched)
@@ -484,10 +484,10 @@ async def test_a_block_that_two_have_brought_counts_once(
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
-        row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
+        row = ben.env.store.read_blocking(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
         async for step in ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
             if isinstance(step, Progress):
-                assert step.done <= ben.env.store.read_now(lambda db: bytes_used(db, row))
+                assert step.done <= ben.env.store.read_blocking(lambda db: sum_record_bytes(db, row))
         assert isinstance(step, FetchSummary) and step.complete
         assert await whole(ben, item) == data
         assert list((ben.folder / "blocks" / "partial").glob("*")) == []
@@ -544,7 +544,7 @@ async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path:
             async for _ in fetch:
                 continue
         await settle()
-        assert ben.env.store.read_now(lambda db: get(db, item)) is None
+        assert ben.env.store.read_blocking(lambda db: get_record(db, item)) is None
         await ben.env.store.erase_traces()
         await ben.env.store.maintain(now=ben.now())
         assert [path for path in (ben.folder / "blocks").rglob("*") if path.is_file()] == []
@@ -565,21 +565,21 @@ async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_
         fetch = asyncio.create_task(fetched(ben, item))
         await asyncio.wait_for(is_asked.wait(), SOON_SECONDS)
         rows = "SELECT rowid, (SELECT max(rowid) FROM record) FROM record WHERE id = ?"
-        row, last = ben.env.store.read_now(lambda db: db.execute(rows, (item,)).fetchone())
+        row, last = ben.env.store.read_blocking(lambda db: db.execute(rows, (item,)).fetchone())
         await ben.env.store.write(lambda db: remove_records(db, range(row, last + 1)))
         await ben.daemon.library.items.publish(PublishRequest(text="Mine.", audience="public"))
-        following = ben.env.store.read_now(lambda db: get_row(db, row))
+        following = ben.env.store.read_blocking(lambda db: get_by_rowid(db, row))
         assert following is not None and following.record.id != item
         may_come.set()
         assert not (await fetch).complete
         await settle()
-        assert ben.env.store.read_now(lambda db: bytes_used(db, row)) < MB
+        assert ben.env.store.read_blocking(lambda db: sum_record_bytes(db, row)) < MB
 
 
 async def test_what_is_retracted_elsewhere_does_not_break_what_is_on_its_way(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.storage.store.store.AT_ONCE_BYTES", 0)  # as with a large database
+    monkeypatch.setattr("pknd.storage.store.store.MAX_AWAITED_ERASURE_BYTES", 0)  # as with a large database
     data = content("not the retracted one", 40 * MB)
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
@@ -636,8 +636,8 @@ async def test_a_disk_that_fills_up_on_the_way_says_so_and_the_fetch_goes_on_onc
         ben.daemon.network.fetcher._retention = _Room(late)  # type: ignore[assignment]
         with pytest.raises(DomainError, match="no room"):
             await fetched(ben, item)
-        row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
-        assert not ben.env.store.read_now(lambda db: is_complete(db, row))
+        row = ben.env.store.read_blocking(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
+        assert not ben.env.store.read_blocking(lambda db: is_complete(db, row))
         ballast.unlink()
         ben.daemon.network.fetcher._retention = ben.daemon.network.retention
         assert await whole(ben, item) == data

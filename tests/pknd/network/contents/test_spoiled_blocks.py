@@ -19,9 +19,9 @@ from pkn_protocol.records.model import Item, Payload
 from pknd.base.errors import DomainError
 from pknd.library.contents.verifier import Verifier
 from pknd.network.channel.connection import Connection
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside, until
 
 pytestmark = pytest.mark.slow
@@ -50,7 +50,9 @@ async def meet(one: Inside, other: Inside, item: str) -> None:
     """Let one trust another, connect, and have the record of an item."""
     await one.daemon.social.people.trust(did_key(other.daemon.social.people.view.me), petname=None)
     await one.daemon.network.channel.dial("127.0.0.1", other.daemon.network.channel.port)
-    await until("the record", lambda: bool(one.env.store.read_now(lambda db: get(db, parse_cid(item)))))
+    await until(
+        "the record", lambda: bool(one.env.store.read_blocking(lambda db: get_record(db, parse_cid(item))))
+    )
 
 
 async def read(one: Inside, item: str, **bounds: int) -> bytes:
@@ -75,13 +77,13 @@ async def imported(one: Inside, path: Path) -> int:
 
 
 def payload_of(one: Inside, item: str) -> Payload:
-    held = one.env.store.read_now(lambda db: get(db, parse_cid(item)))
+    held = one.env.store.read_blocking(lambda db: get_record(db, parse_cid(item)))
     assert held is not None and isinstance(held.record.body, Item)
     assert held.record.body.payload is not None
     return held.record.body.payload
 
 
-@pytest.mark.parametrize("size", [1_000, IN_ROW_BYTES + 1_000])
+@pytest.mark.parametrize("size", [1_000, MAX_IN_ROW_BYTES + 1_000])
 @pytest.mark.parametrize("again", ["publish", "import", "publish elsewhere"])
 async def test_the_own_file_repairs_what_the_disk_has_spoiled(tmp_path: Path, again: str, size: int) -> None:
     ann = Inside("Ann", tmp_path)

@@ -11,8 +11,8 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.version import AGENT
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.social.disputes import refusers
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.social.disputes import people_refusing_changes
 from tests.support.apart import Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused, text_of
 from tests.support.inside import Inside
@@ -122,7 +122,9 @@ async def test_a_removed_admins_revenge_is_refused_by_a_member_who_has_heard(tmp
         assert await names(carla) == {"Anna", "Carla"}
     async with awake(bruno) as daemon:
         [circle] = daemon.social.people.view.teams
-        assert await bruno.env.store.read(lambda db: refusers(db, circle)) == {carla.env.keys.author}
+        assert await bruno.env.store.read(lambda db: people_refusing_changes(db, circle)) == {
+            carla.env.keys.author
+        }
 
 
 @pytest.mark.long
@@ -134,7 +136,7 @@ async def test_a_file_of_100_mib_comes_on_request_and_a_larger_one_stays_home(tm
         await publish_file(anna, 100 * MIB + 1)
     assert sum(one.stat().st_size for one in team.files()) < 101 * MIB
     async with awake(bruno) as daemon:
-        held = await bruno.env.store.read(lambda db: get(db, parse_cid(film)))
+        held = await bruno.env.store.read(lambda db: get_record(db, parse_cid(film)))
         assert held and await daemon.network.fetcher.fetch(held, 60)
 
 

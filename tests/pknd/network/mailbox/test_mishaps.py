@@ -15,7 +15,7 @@ from pkn_protocol.mailbox.files import MAX_FILE_BYTES, FileKind, make_file_name
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.folder import FolderPlace
 from pknd.network.mailbox.places.webdav import WebDavPlace
-from pknd.storage.keys.logins import Login, keep_login
+from pknd.storage.keys.logins import Login, save_login
 from tests.support.apart import OFFLINE, Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused
 from tests.support.homes import back_up, go_back
@@ -208,7 +208,7 @@ async def test_teams_on_one_server_share_the_tries_and_the_new_password(tmp_path
                 await daemon.network.mailboxes.use(name, f"{address}/{name}")
             states = await daemon.network.mailboxes.states()
         for one in states:
-            keep_login(next(tmp_path.rglob("*.login")).parent, one.address or "", Login(USER, "outdated"))
+            save_login(next(tmp_path.rglob("*.login")).parent, one.address or "", Login(USER, "outdated"))
         with patch.object(WebDavPlace, "list", autospec=True, side_effect=WebDavPlace.list) as logins:
             for _ in range(2):
                 async with awake(anna) as daemon:

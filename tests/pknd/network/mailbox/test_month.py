@@ -22,7 +22,7 @@ from pknd.daemon import Daemon
 from pknd.network.mailbox.places.addresses import check_address, open_place
 from pknd.network.mailbox.places.place import Place
 from pknd.network.mailbox.places.server import Reply, ServerClient
-from pknd.storage.config.settings import build
+from pknd.storage.config.settings import build_config
 from tests.support.apart import alerts, awake, publish_file
 from tests.support.authoring import refused, text_of
 from tests.support.disk import files_with
@@ -80,7 +80,7 @@ class Month:
         """Reach the files as a person can without pkn."""
         address = self.addresses[person.name]
         place = open_place(
-            *check_address(address, person.folder), person.env, lambda: build({"proxy": "off"})
+            *check_address(address, person.folder), person.env, lambda: build_config({"proxy": "off"})
         )
         try:
             yield place

@@ -20,7 +20,7 @@ from pknd.base.errors import DomainError
 from pknd.network.mailbox.places.addresses import check_address, open_place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.places.s3 import sign_request
-from pknd.storage.keys.logins import Login, keep_login, read_login
+from pknd.storage.keys.logins import Login, read_login, save_login
 from tests.support.disk import small_volume
 from tests.support.settling import settle
 from tests.support.storages import PASSWORD, free_ports, rclone_webdav, seaweed_s3
@@ -245,7 +245,7 @@ def test_an_address_is_kept_without_its_password(tmp_path):
     assert (address, login) == ("https://dav.example/Aero", Login("ada", "p@ss")) and "p@ss" not in repr(
         login
     )
-    keep_login(tmp_path, address, login)
+    save_login(tmp_path, address, login)
     assert (read_login(tmp_path, address), read_login(tmp_path, "https://other.example")) == (login, None)
 
 

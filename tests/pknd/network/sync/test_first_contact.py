@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.daemon import Daemon
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from tests.support.inside import Inside, until
 from tests.support.links import in_step
 from tests.support.settling import settle
@@ -32,13 +32,13 @@ async def fill(one: Inside, count: int) -> None:
         body = Item(title, lang="en", sketch=make_sketch(analyse(title, "en")))
         time = now - number * 3_600_000
         record = sign_record(author=keys.author, key=keys.device_key, time=time, kind="note", body=body)
-        arrivals.append(Arrival(record))
+        arrivals.append(IncomingRecord(record))
     await one.env.store.write(lambda db: ingest_many(db, arrivals, now=now, near=frozenset()))
 
 
 def count(one: Inside) -> int:
     return int(
-        one.env.store.read_now(
+        one.env.store.read_blocking(
             lambda db: db.execute("SELECT count(*) FROM record WHERE kind = 'note'").fetchone()[0]
         )
     )

@@ -63,7 +63,7 @@ async def met(tmp_path: Path) -> AsyncIterator[tuple[Inside, Daemon, Peer, Conne
 
 
 def held(one: Inside, kind: str) -> set[bytes]:
-    rows = one.env.store.read_now(
+    rows = one.env.store.read_blocking(
         lambda db: db.execute("SELECT id FROM record WHERE kind = ?", (kind,)).fetchall()
     )
     return {cid for (cid,) in rows}

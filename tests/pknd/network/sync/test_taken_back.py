@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_protocol.records.model import Comment
 from pknd.network.sync.intake import Intake
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from tests.support.people import NOW, Person
 
 
@@ -15,7 +15,7 @@ async def test_a_remark_that_was_taken_back_is_refused_and_answered_with_the_ret
     item = anna.note("Tides")
     comment = anna.record("comment", Comment(item.id, "Neap"), item=item.id)
     back = anna.retraction(comment.id)
-    arrivals = [Arrival(record) for record in (anna.device_record(), item, back)]
+    arrivals = [IncomingRecord(record) for record in (anna.device_record(), item, back)]
     await env.store.write(lambda db: ingest_many(db, arrivals, now=NOW))
     intake = Intake(env, epochs=dict, near=frozenset, quota=lambda _author: None)
     try:

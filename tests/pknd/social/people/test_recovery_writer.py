@@ -20,7 +20,7 @@ from pknd.social.trust.own_circles import TRUSTED, current_epoch
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.ingest import IngestStatus, ingest
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.social.recovery import own_recovery_records
 from pknd.storage.store.store import Store
@@ -53,11 +53,11 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
     running = asyncio.ensure_future(writer.run())
     try:
         await store.write(lambda db: opinion(db, BUSY_DAY))
-        store.changes.tell(Topic.PEOPLE)
+        store.changes.notify(Topic.PEOPLE)
         await settle()
         assert written.empty()
         epoch, _ = await store.write(lambda db: current_epoch(db, env, TRUSTED, ()))
-        store.changes.tell(Topic.PEOPLE)
+        store.changes.notify(Topic.PEOPLE)
         await settle()
         [record] = written.get_nowait()
     finally:
@@ -94,6 +94,6 @@ async def test_replaced_states_do_not_pile_up_at_friends(env: Environment, tmp_p
             assert newest is not None and len(newest.people) == 9
         # A retraction that comes first keeps them away too.
         late = await friend.write(lambda db: ingest(db, written[2], now=NOW))
-        assert late.status is Status.RETRACTED
+        assert late.status is IngestStatus.RETRACTED
     finally:
         await friend.close()

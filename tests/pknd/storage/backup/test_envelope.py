@@ -16,8 +16,8 @@ from pkn_protocol.records.signing import Ed25519Key
 from pknd.storage.backup.envelope import (
     FRAME_BYTES,
     BackupDamaged,
-    OpeningReader,
-    SealingWriter,
+    DecryptingReader,
+    EncryptingWriter,
     check_origin,
     passphrase_key,
     read_header,
@@ -39,7 +39,7 @@ def sealed(
     content: bytes, *, signer: Ed25519Key = DEVICE, passphrase: tuple[bytes, bytes] | None = None
 ) -> bytes:
     file = io.BytesIO()
-    writer = SealingWriter(
+    writer = EncryptingWriter(
         file,
         author=ME,
         device_record=JOINED.block,
@@ -56,11 +56,11 @@ def sealed(
 def opened(backup: bytes, reader: Ed25519Key = AUTHOR) -> bytes:
     file = io.BytesIO(backup)
     header = read_header(file)
-    key = header.key_for(reader)
+    key = header.decrypt_stream_key(reader)
     if key is None:
         raise BackupDamaged("for somebody else")
     check_origin(header, key)
-    return OpeningReader(file, header, key).read()
+    return DecryptingReader(file, header, key).read()
 
 
 @pytest.mark.parametrize("size", [0, 1, FRAME_BYTES - 1, FRAME_BYTES, FRAME_BYTES + 1, 3 * FRAME_BYTES])

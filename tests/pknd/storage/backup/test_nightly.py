@@ -12,8 +12,8 @@ import pytest
 from pkn_protocol.control.items import PublishRequest
 from pknd.base.errors import DomainError
 from pknd.storage.backup.envelope import read_header
-from pknd.storage.backup.nightly import last_night
-from pknd.storage.backup.rotation import KEPT, add_backup
+from pknd.storage.backup.nightly import last_due_time
+from pknd.storage.backup.rotation import KEPT_NIGHTLY_BACKUPS, add_backup
 from pknd.storage.home import Home
 from pknd.storage.store.changes import Topic
 from tests.support.inside import Inside, until_so
@@ -25,8 +25,8 @@ def test_a_backup_is_due_at_three_in_the_night() -> None:
     def ms(day: int, hour: int, minute: int) -> int:
         return int(datetime(2026, 12, day, hour, minute).timestamp() * 1000)
 
-    assert last_night(ms(18, 2, 59)) == ms(17, 3, 0)
-    assert last_night(ms(18, 3, 0)) == last_night(ms(18, 23, 59)) == ms(18, 3, 0)
+    assert last_due_time(ms(18, 2, 59)) == ms(17, 3, 0)
+    assert last_due_time(ms(18, 3, 0)) == last_due_time(ms(18, 23, 59)) == ms(18, 3, 0)
 
 
 async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path: Path) -> None:
@@ -41,13 +41,13 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         await anna.config.set("backup_folder", str(folder))
         await until_so("the missing folder to be told", made, (0, True))
         folder.mkdir()
-        anna.env.store.changes.tell(Topic.SETTINGS)
+        anna.env.store.changes.notify(Topic.SETTINGS)
         await until_so("the first backup", made, (1, False))
         # The backup's program names its file by the machine's clock, to the second.
         [first] = folder.iterdir()
         first.rename(first.with_name(f"{first.name.rpartition('-')[0]}-20200101T000000Z.backup"))
         anna.offset = DAY
-        anna.env.store.changes.tell(Topic.SETTINGS)
+        anna.env.store.changes.notify(Topic.SETTINGS)
         await until_so("the next night's backup", made, (2, False))
     with max(folder.iterdir()).open("rb") as file:
         assert read_header(file).author == anna.env.keys.author
@@ -62,10 +62,10 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         )
 
     (folder / "pkn-another-20200101T000000Z.backup").touch()
-    for day in range(1, KEPT):
+    for day in range(1, KEPT_NIGHTLY_BACKUPS):
         add(day)
     before = sorted(folder.iterdir(), key=lambda path: path.stat().st_size)
-    assert len(before) == KEPT + 1
+    assert len(before) == KEPT_NIGHTLY_BACKUPS + 1
     # No room for another one.
     resource = pytest.importorskip("resource")
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
@@ -73,7 +73,7 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
     resource.setrlimit(resource.RLIMIT_FSIZE, (before[-1].stat().st_size - 100, hard))
     try:
         with pytest.raises(DomainError, match="too large"):
-            add(KEPT)
+            add(KEPT_NIGHTLY_BACKUPS)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
         signal.signal(signal.SIGXFSZ, heard)
@@ -98,7 +98,7 @@ async def test_a_week_of_backups_is_kept_while_the_clock_jumps(tmp_path: Path, a
     (folder := tmp_path / "drive").mkdir()
     async with anna.running():
         home = Home(anna.folder)
-    for day in (0, *range(ahead, ahead + KEPT), 1, 2, 3):
+    for day in (0, *range(ahead, ahead + KEPT_NIGHTLY_BACKUPS), 1, 2, 3):
         now = anna.now() + day * DAY
         made.append(add_backup(home, folder, now=now, random_bytes=os.urandom, progress=lambda *_: None).file)
-        assert set(map(str, folder.iterdir())) == set(made[-KEPT:])
+        assert set(map(str, folder.iterdir())) == set(made[-KEPT_NIGHTLY_BACKUPS:])

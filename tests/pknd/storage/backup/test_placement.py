@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from pkn_system import system
-from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
-from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
+from pknd.storage.backup.placement import UNPACKING_FOLDER, finish_restore, install_restored_home
+from pknd.storage.store.engine.backups import remove_orphaned_snapshots, snapshot_prefix
 from tests.support.people import NOW
 
 OLD = {"pkn.db": "old", "pkn.db-wal": "old", "config.toml": "old", "keys/author.pub": "old"}
@@ -39,7 +39,7 @@ def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: p
     for last in range(20):
         home = tmp_path / str(last)
         write(home, OLD)
-        write(home / UNPACKED_NAME, NEW)
+        write(home / UNPACKING_FOLDER, NEW)
         done = 0
 
         def step(path: Path, target: Path, last: int = last) -> None:
@@ -51,12 +51,12 @@ def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: p
 
         monkeypatch.setattr(system, "rename", step)
         try:
-            put_home_in_place(home, now=NOW)
+            install_restored_home(home, now=NOW)
             killed = False
         except Killed:
             killed = True
         monkeypatch.undo()
-        finish_placing(home)
+        finish_restore(home)
         if last == 0:
             assert read(home) == OLD
             continue
@@ -79,5 +79,5 @@ def test_the_copy_that_a_killed_backup_left_is_deleted(tmp_path: Path) -> None:
     for prefix in (ended, snapshot_prefix()):
         (tmp_path / f"{prefix}x").mkdir()
         (tmp_path / f"{prefix}x" / "pkn.db").write_text("a retracted text")
-    remove_left_snapshots(tmp_path)
+    remove_orphaned_snapshots(tmp_path)
     assert [path.name for path in tmp_path.iterdir()] == [f"backup-{os.getpid()}-x"]

@@ -11,13 +11,24 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
 from pknd.storage.config.file import ConfigFile
-from pknd.storage.config.settings import SETTINGS, BadConfig, Config, Listen, build, read_file
+from pknd.storage.config.settings import (
+    SETTINGS,
+    BadConfig,
+    Config,
+    ListenAddress,
+    build_config,
+    read_config_file,
+)
 
 
 def test_without_a_file_the_defaults_hold(tmp_path: Path) -> None:
     config = ConfigFile(tmp_path / "config.toml", {}).config
-    assert config == build({})
-    assert (config.listen, config.mdns, config.default_audience) == (Listen(None, 7867), True, "trusted")
+    assert config == build_config({})
+    assert (config.listen, config.mdns, config.default_audience) == (
+        ListenAddress(None, 7867),
+        True,
+        "trusted",
+    )
 
 
 def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
@@ -25,7 +36,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
     path.write_text("\n".join(rule.example for rule in SETTINGS.values()))
     assert ConfigFile(path, {}).config == Config(
         name="Ada",
-        listen=Listen("127.0.0.1", 7867),
+        listen=ListenAddress("127.0.0.1", 7867),
         public_address="pkn.example.org:7867",
         hidden=True,
         mdns=False,
@@ -62,7 +73,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         rank_ratings=0.2,
         rank_age=0.1,
         rank_half_life=365.0,
-        log_level=build({"log_level": "debug"}).log_level,
+        log_level=build_config({"log_level": "debug"}).log_level,
     )
 
 
@@ -86,7 +97,7 @@ def test_a_file_that_is_wrong_says_where_and_what_to_do(tmp_path: Path, content:
     path = tmp_path / "config.toml"
     path.write_bytes(content)
     with pytest.raises(BadConfig) as caught:
-        read_file(path)
+        read_config_file(path)
     assert str(path) in caught.value.message
     assert said in caught.value.line()
     assert "\n" not in caught.value.line()
@@ -95,17 +106,17 @@ def test_a_file_that_is_wrong_says_where_and_what_to_do(tmp_path: Path, content:
 @pytest.mark.parametrize(
     ("text", "listen"),
     [
-        ("*:0", Listen(None, 0)),
-        (":7867", Listen(None, 7867)),
-        ("localhost:1", Listen("127.0.0.1", 1)),
-        ("Localhost:7867", Listen("127.0.0.1", 7867)),
-        ("192.0.2.1:65535", Listen("192.0.2.1", 65_535)),
-        ("[::1]:7867", Listen("::1", 7867)),
+        ("*:0", ListenAddress(None, 0)),
+        (":7867", ListenAddress(None, 7867)),
+        ("localhost:1", ListenAddress("127.0.0.1", 1)),
+        ("Localhost:7867", ListenAddress("127.0.0.1", 7867)),
+        ("192.0.2.1:65535", ListenAddress("192.0.2.1", 65_535)),
+        ("[::1]:7867", ListenAddress("::1", 7867)),
     ],
 )
-def test_addresses_to_listen_on(text: str, listen: Listen) -> None:
-    assert build({"listen": text}).listen == listen
-    assert build({"listen": str(listen)}).listen == listen
+def test_addresses_to_listen_on(text: str, listen: ListenAddress) -> None:
+    assert build_config({"listen": text}).listen == listen
+    assert build_config({"listen": str(listen)}).listen == listen
 
 
 @pytest.mark.parametrize(
@@ -114,14 +125,14 @@ def test_addresses_to_listen_on(text: str, listen: Listen) -> None:
 )
 def test_addresses_that_are_none(text: str) -> None:
     with pytest.raises(DomainError) as caught:
-        build({"listen": text})
+        build_config({"listen": text})
     assert caught.value.code == "bad-value"
 
 
 @pytest.mark.parametrize("name", ["", "  ", "a\x1b[31m", "a\u202eb", "x" * 513])
 def test_names_that_could_deceive_are_refused(name: str) -> None:
     with pytest.raises(DomainError):
-        build({"name": name})
+        build_config({"name": name})
 
 
 @pytest.mark.parametrize(
@@ -146,8 +157,8 @@ def test_sizes_that_are_none(text: str) -> None:
 
 
 def test_the_ceiling_is_a_tenth_of_the_volume_within_bounds(tmp_path: Path) -> None:
-    assert 2 * 2**30 <= build({}).disk_ceiling(tmp_path) <= 20 * 2**30
-    assert build({"max_disk": "16 MiB"}).disk_ceiling(tmp_path) == 16 * 2**20
+    assert 2 * 2**30 <= build_config({}).disk_limit(tmp_path) <= 20 * 2**30
+    assert build_config({"max_disk": "16 MiB"}).disk_limit(tmp_path) == 16 * 2**20
 
 
 async def test_a_change_is_on_disk_told_and_keeps_the_comments(tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from pknd.storage.keys.secrets import (
     recover_keys,
     remove_author_secret,
 )
-from pknd.storage.keys.words import WrongWords, fingerprint, recovery_words, seed_of_words
+from pknd.storage.keys.words import WrongWords, fingerprint, recovery_words, seed_from_words
 
 
 def seeded(count: int) -> bytes:
@@ -93,7 +93,7 @@ def test_a_missing_device_key_is_told_from_a_first_start(tmp_path: Path) -> None
 def test_recovery_words_give_the_seed_back(seed: bytes) -> None:
     words = recovery_words(seed)
     assert len(words.split()) == 24
-    assert seed_of_words(words.upper() + " ") == seed
+    assert seed_from_words(words.upper() + " ") == seed
 
 
 def test_recovery_words_follow_bip39() -> None:
@@ -104,7 +104,7 @@ def test_recovery_words_follow_bip39() -> None:
 def test_words_are_read_as_they_are_printed_with_their_numbers() -> None:
     words = recovery_words(b"\x05" * 32).split()
     printed = "\n".join(f"{place:2} {word:10}" for place, word in enumerate(words, 1))
-    assert seed_of_words(printed) == b"\x05" * 32
+    assert seed_from_words(printed) == b"\x05" * 32
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ def test_a_wrong_word_is_named(typed: str, told: str) -> None:
     words = recovery_words(b"\x01" * 32).split()
     assert words[4] != "zoo"
     with pytest.raises(WrongWords, match=told):
-        seed_of_words(" ".join([*words[:4], typed, *words[5:]]))
+        seed_from_words(" ".join([*words[:4], typed, *words[5:]]))
 
 
 def test_the_words_of_another_person_change_nothing(tmp_path: Path) -> None:

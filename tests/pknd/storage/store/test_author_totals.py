@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts
-from pknd.storage.store.records.retention import bytes_of
+from pknd.storage.store.records.lookup import store_counts
+from pknd.storage.store.records.retention import bytes_of_author
 from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
 
@@ -31,7 +31,7 @@ def test_totals_follow_every_change_and_the_migration_finds_the_same(
     db: sqlite3.Connection, anna: Person, bruno: Person
 ) -> None:
     def check() -> None:
-        held = counts(db)
+        held = store_counts(db)
         recount = "SELECT count(*), sum(head AND shown), count(DISTINCT author) FROM record"
         assert (held.records, held.items, held.authors) == db.execute(recount).fetchone()
         for person in (anna, bruno):
@@ -41,7 +41,7 @@ def test_totals_follow_every_change_and_the_migration_finds_the_same(
                 " (SELECT cid FROM block_use JOIN record ON record.rowid = record WHERE author = ?1)",
                 (person.author,),
             ).fetchone()
-            assert bytes_of(db, person.author) == size
+            assert bytes_of_author(db, person.author) == size
 
     for person in (anna, bruno):
         person.join(db)

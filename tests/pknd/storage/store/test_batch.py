@@ -16,9 +16,9 @@ from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.local import statistics_of
-from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.ingest import Outcome, Status, ingest
+from pknd.storage.store.index.scores import RankedMatches
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.ingest import IngestOutcome, IngestStatus, ingest
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 from tests.support.sizes import examples
@@ -27,7 +27,7 @@ ANNA, BRUNO, CHIARA = Person("Anna"), Person("Bruno"), Person("Chiara")
 EPOCH = EpochKey(b"e" * 32)
 
 
-def _pool() -> list[Arrival]:
+def _pool() -> list[IncomingRecord]:
     """Records of every sort that hang together: versions, sealed ones, retractions, a device late."""
     payload = Payload("text/plain", 5, raw_cid(b"hello"))
     notes = [ANNA.note(f"Note {n}", tags=(f"tag/{n % 3}", "Wing"), time=NOW + n) for n in range(20)]
@@ -48,11 +48,11 @@ def _pool() -> list[Arrival]:
         CHIARA.device_record(),
         ANNA.record("note", Item("What is this", lang="en"), extra={"!strange": 1}),
     ]  # fmt: skip
-    arrivals = [Arrival(record) for record in records]
-    arrivals += [Arrival(ANNA.sealed(one, EPOCH, n), one) for n, one in enumerate(inner)]
+    arrivals = [IncomingRecord(record) for record in records]
+    arrivals += [IncomingRecord(ANNA.sealed(one, EPOCH, n), one) for n, one in enumerate(inner)]
     arrivals += [
-        Arrival(ANNA.sealed(inner[0], EPOCH, 99), inner[0]),
-        Arrival(ANNA.sealed(inner[1], EPOCH, 98)),
+        IncomingRecord(ANNA.sealed(inner[0], EPOCH, 99), inner[0]),
+        IncomingRecord(ANNA.sealed(inner[1], EPOCH, 98)),
     ]
     return arrivals
 
@@ -64,7 +64,7 @@ POOL = _pool()
 @examples(25, 60)
 @given(batches=st.lists(st.lists(st.sampled_from(POOL), max_size=30), max_size=3))
 def test_a_batch_is_stored_as_its_records_one_by_one(
-    batches: list[list[Arrival]], tmp_path_factory: pytest.TempPathFactory
+    batches: list[list[IncomingRecord]], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     folder = tmp_path_factory.mktemp("stores")
     with _store(folder / "many.db") as many, _store(folder / "single.db") as single:
@@ -81,16 +81,16 @@ def test_records_of_a_batch_are_findable_and_complete_at_once(tmp_path: Path) ->
     payload = Payload("text/plain", 5, raw_cid(b"hello"))
     notes = [ANNA.note(f"Glider {n}", payload=payload if n == 7 else None) for n in range(40)]
     with _store(tmp_path / "pkn.db") as db:
-        outcomes = ingest_many(db, [Arrival(note, complete=True) for note in notes], now=NOW)
-        assert {one.status for one in outcomes} == {Status.ADDED}
+        outcomes = ingest_many(db, [IncomingRecord(note, complete=True) for note in notes], now=NOW)
+        assert {one.status for one in outcomes} == {IngestStatus.ADDED}
         query = parse_query("gliders", ["en"])
-        found = Matches(db, query, statistics_of(db, query))
+        found = RankedMatches(db, query, statistics_of(db, query))
         assert {doc for doc, _ in found} == {one.rowid for one in outcomes}
         assert db.execute("SELECT record, complete FROM payload").fetchall() == [(outcomes[7].rowid, 1)]
 
 
-def _told(outcome: Outcome) -> tuple[Status, str, bytes | None]:
-    return outcome.status, outcome.reason, outcome.by
+def _told(outcome: IngestOutcome) -> tuple[IngestStatus, str, bytes | None]:
+    return outcome.status, outcome.reason, outcome.retraction_id
 
 
 def _store(path: Path) -> Any:

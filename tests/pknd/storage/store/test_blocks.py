@@ -14,22 +14,26 @@ from pkn_protocol.records.ids import Cid, raw_cid
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, ManifestEntry, build_tree, cut
 from pknd.storage.store.contents.blocks import (
-    IN_ROW_BYTES,
+    MAX_IN_ROW_BYTES,
     OwnFile,
+    attach_stored_blocks,
     get_block,
     has_block,
     is_complete,
     put_block,
-    put_files,
     put_own_file,
-    scopes_using,
+    register_block_files,
+    scopes_using_block,
     set_complete,
-    use_blocks,
 )
+from pknd.storage.store.contents.damaged_blocks import mark_damaged_as_missing
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.missing import missing_contents, missing_rows, missing_rows_of
+from pknd.storage.store.contents.missing import (
+    missing_content_rows,
+    missing_contents,
+    missing_rows_by_authors,
+)
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
@@ -48,7 +52,7 @@ def block_files(files: BlockFiles) -> list[Path]:
     return [path for path in files._folder.rglob("*") if path.is_file()]
 
 
-@pytest.mark.parametrize("size", [0, 1, IN_ROW_BYTES, IN_ROW_BYTES + 1, BLOCK_BYTES])
+@pytest.mark.parametrize("size", [0, 1, MAX_IN_ROW_BYTES, MAX_IN_ROW_BYTES + 1, BLOCK_BYTES])
 def test_a_block_is_read_as_it_was_kept(
     db: sqlite3.Connection, files: BlockFiles, anna: Person, size: int
 ) -> None:
@@ -60,14 +64,14 @@ def test_a_block_is_read_as_it_was_kept(
     put_block(db, files, cid, block, record=row)
     put_block(db, files, cid, block, record=row)
     assert get_block(db, files, cid) == block
-    assert len(block_files(files)) == (size > IN_ROW_BYTES)
+    assert len(block_files(files)) == (size > MAX_IN_ROW_BYTES)
 
 
 def test_a_spoiled_or_lost_file_is_not_served(
     db: sqlite3.Connection, files: BlockFiles, anna: Person
 ) -> None:
     anna.join(db)
-    block = os.urandom(IN_ROW_BYTES + 1)
+    block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     put_block(db, files, cid, block, record=with_payload(db, anna, cid, len(block)))
     files.path(cid).write_bytes(block[:-1] + b"?")
@@ -89,7 +93,7 @@ def test_a_block_written_half_leaves_nothing_under_its_name(files: BlockFiles) -
 async def test_the_file_of_a_block_goes_with_the_last_item_that_needs_it(
     store: Store, anna: Person, bruno: Person
 ) -> None:
-    block = os.urandom(IN_ROW_BYTES + 1)
+    block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     mine = anna.note("Mine", payload=Payload("text/plain", len(block), cid))
     his = bruno.note("His", payload=Payload("text/plain", len(block), cid))
@@ -112,7 +116,7 @@ async def test_the_file_of_a_block_goes_with_the_last_item_that_needs_it(
 async def test_a_file_that_came_back_before_it_was_deleted_stays(
     store: Store, anna: Person, bruno: Person
 ) -> None:
-    block = os.urandom(IN_ROW_BYTES + 1)
+    block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     mine = anna.note("Mine", payload=Payload("text/plain", len(block), cid))
     his = bruno.note("His", payload=Payload("text/plain", len(block), cid))
@@ -130,7 +134,7 @@ async def test_a_file_that_came_back_before_it_was_deleted_stays(
 
 
 async def test_the_file_of_a_block_whose_write_was_refused_does_not_stay(store: Store, anna: Person) -> None:
-    block = os.urandom(IN_ROW_BYTES + 1)
+    block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     kept = raw_cid(block + b"2")
     note = anna.note("Note", payload=Payload("text/plain", len(block) + 1, kept))
@@ -159,12 +163,12 @@ def test_who_may_see_one_of_its_items_may_have_a_block(
     cid = raw_cid(block)
     row = with_payload(db, anna, cid, len(block))
     put_block(db, files, cid, block, record=row)
-    assert scopes_using(db, cid) == {b""}
+    assert scopes_using_block(db, cid) == {b""}
     other = with_payload(db, bruno, cid, len(block))
     db.execute("UPDATE record SET scope = ? WHERE rowid = ?", (b"a circle", other))
-    assert use_blocks(db, [cid, raw_cid(b"another")], record=other) == {cid}
-    assert scopes_using(db, cid) == {b"", b"a circle"}
-    assert scopes_using(db, raw_cid(b"another")) == set()
+    assert attach_stored_blocks(db, [cid, raw_cid(b"another")], record=other) == {cid}
+    assert scopes_using_block(db, cid) == {b"", b"a circle"}
+    assert scopes_using_block(db, raw_cid(b"another")) == set()
 
 
 def test_missing_contents_are_named_short_and_new_ones_first(
@@ -178,9 +182,9 @@ def test_missing_contents_are_named_short_and_new_ones_first(
         record = person.note(f"N{number}", time=NOW + number, payload=payload)
         held[number] = ingest(db, record, now=NOW).rowid, record.id
     set_complete(db, held[3][0])
-    wanted = missing_contents(db, missing_rows(db), short_bytes=50)
+    wanted = missing_contents(db, missing_content_rows(db), short_bytes=50)
     assert [content[:2] for content in wanted] == [held[4], held[1], held[0], held[2]]
-    assert missing_rows_of(db, [bruno.author]) == [held[1][0]]
+    assert missing_rows_by_authors(db, [bruno.author]) == [held[1][0]]
 
 
 def own_file(path: Path, key: bytes | None) -> tuple[OwnFile, list[bytes]]:
@@ -281,7 +285,7 @@ def spoil(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> None:
 
 
 @pytest.mark.parametrize("was_noticed", [True, False])
-@pytest.mark.parametrize("size", [100, IN_ROW_BYTES + 1])
+@pytest.mark.parametrize("size", [100, MAX_IN_ROW_BYTES + 1])
 def test_a_good_block_takes_the_place_of_a_spoiled_one(
     db: sqlite3.Connection, files: BlockFiles, anna: Person, size: int, was_noticed: bool
 ) -> None:
@@ -293,35 +297,35 @@ def test_a_good_block_takes_the_place_of_a_spoiled_one(
     spoil(db, files, cid)
     if was_noticed:
         assert get_block(db, files, cid) is None
-        assert files.spoiled == {cid}
-    if size > IN_ROW_BYTES and not was_noticed:
+        assert files.damaged_cids == {cid}
+    if size > MAX_IN_ROW_BYTES and not was_noticed:
         files.write(cid, block)  # as whoever publishes does, before the writer's thread has its turn
     put_block(db, files, cid, block, record=row)
     assert get_block(db, files, cid) == block
-    assert files.spoiled == set()
+    assert files.damaged_cids == set()
 
 
 def test_a_fetched_file_takes_the_place_of_a_spoiled_one(
     db: sqlite3.Connection, files: BlockFiles, anna: Person
 ) -> None:
     anna.join(db)
-    block = b"\x01" + os.urandom(IN_ROW_BYTES)
+    block = b"\x01" + os.urandom(MAX_IN_ROW_BYTES)
     cid = raw_cid(block)
     row = with_payload(db, anna, cid, len(block))
     put_block(db, files, cid, block, record=row)
     spoil(db, files, cid)
     assert get_block(db, files, cid) is None
-    came = files.partials.open(cid, most_bytes=len(block))
+    came = files.partials.open(cid, max_bytes=len(block))
     came.begin()
-    came.take(memoryview(block))
-    files.adopt([(cid, came)])
+    came.append(memoryview(block))
+    files.move_into_place([(cid, came)])
     came.close()
-    assert put_files(db, files, [(cid, len(block))], record=row) == [cid]
+    assert register_block_files(db, files, [(cid, len(block))], record=row) == [cid]
     assert get_block(db, files, cid) == block
-    assert files.spoiled == set()
+    assert files.damaged_cids == set()
 
 
-@pytest.mark.parametrize("size", [100, IN_ROW_BYTES + 1])
+@pytest.mark.parametrize("size", [100, MAX_IN_ROW_BYTES + 1])
 def test_letting_go_of_what_is_spoiled_deletes_nothing(
     db: sqlite3.Connection, files: BlockFiles, anna: Person, size: int
 ) -> None:
@@ -334,14 +338,14 @@ def test_letting_go_of_what_is_spoiled_deletes_nothing(
     set_complete(db, row)
     spoil(db, files, cid)
     assert get_block(db, files, cid) is None
-    assert let_go_of_spoiled(db, files, record=row) == 1
+    assert mark_damaged_as_missing(db, files, record=row) == 1
     assert not is_complete(db, row)
     assert has_block(db, cid)
-    assert files.exists(cid) == (size > IN_ROW_BYTES)
+    assert files.exists(cid) == (size > MAX_IN_ROW_BYTES)
 
 
 async def test_blocks_on_a_volume_that_is_away_are_there_again_with_it(store: Store, anna: Person) -> None:
-    block = os.urandom(IN_ROW_BYTES + 1)
+    block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     note = anna.note("Mine", payload=Payload("text/plain", len(block), cid))
 
@@ -359,14 +363,14 @@ async def test_blocks_on_a_volume_that_is_away_are_there_again_with_it(store: St
         if mount_point_stays:
             folder.mkdir()
         assert await store.read(lambda db: get_block(db, store.files, cid)) is None
-        assert (cid in store.files.spoiled) is mount_point_stays
-        await store.write(lambda db: let_go_of_spoiled(db, store.files, record=row))
+        assert (cid in store.files.damaged_cids) is mount_point_stays
+        await store.write(lambda db: mark_damaged_as_missing(db, store.files, record=row))
         if mount_point_stays:
             folder.rmdir()
         away.rename(folder)
         await store.maintain(now=NOW)
         assert await store.read(lambda db: get_block(db, store.files, cid)) == block
-        assert store.files.spoiled == set()
+        assert store.files.damaged_cids == set()
 
 
 class BadSector(BlockFiles):
@@ -385,14 +389,14 @@ def test_what_lies_in_a_bad_sector_counts_as_spoiled_and_is_written_again(
     db: sqlite3.Connection, tmp_path: Path, anna: Person
 ) -> None:
     anna.join(db)
-    block = os.urandom(IN_ROW_BYTES + 1)
+    block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     good, bad = BlockFiles(tmp_path / "blocks"), BadSector(tmp_path / "blocks")
     row = with_payload(db, anna, cid, len(block))
     put_block(db, good, cid, block, record=row)
     before = good.path(cid).stat().st_ino
     assert get_block(db, bad, cid) is None
-    assert bad.spoiled == {cid}
+    assert bad.damaged_cids == {cid}
     put_block(db, bad, cid, block, record=row)
     assert good.path(cid).stat().st_ino != before
     assert get_block(db, good, cid) == block

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pkn_protocol.text.analysis import analyse, stem_hash
 from pknd.base.memo import Memo
-from pknd.storage.store.changes import FORGET_AGAIN_SECONDS
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.changes import RECLEAR_CACHES_SECONDS
+from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.store import Store
 from tests.support.settling import settle
 
@@ -18,9 +18,9 @@ async def test_each_erasure_empties_caches_also_of_work_in_progress(store: Store
         await store.write(lambda _: None)
         assert len(memo) and stem_hash.cache_info().currsize
         begun = memo.slot("begun")
-        await store.write(erasure_needed)
+        await store.write(schedule_erasure)
         begun.keep("sesame")
         assert not len(memo) and not stem_hash.cache_info().currsize
     memo.slot("read before the erasure").keep("sesame")
-    await settle(seconds=FORGET_AGAIN_SECONDS + 1)
+    await settle(seconds=RECLEAR_CACHES_SECONDS + 1)
     assert not len(memo)

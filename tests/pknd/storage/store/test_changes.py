@@ -66,7 +66,7 @@ async def test_a_wait_ends_with_the_change_or_at_its_deadline(store):
         )
 
     short, long = (
-        asyncio.create_task(store.changes.until(has_note, Topic.ITEMS, seconds=seconds))
+        asyncio.create_task(store.changes.wait_until(has_note, Topic.ITEMS, seconds=seconds))
         for seconds in (1, 600)
     )
     await settle()

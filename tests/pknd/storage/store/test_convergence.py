@@ -17,9 +17,9 @@ from pkn_protocol.reconciliation.sums import PeriodSum
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter, get, listed
+from pknd.storage.store.records.lookup import ItemFilter, get_record, list_items
 from pknd.storage.store.records.sums import PeriodRow, sums_at
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.versions import set_near_authors
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 from tests.support.sizes import examples
@@ -45,7 +45,7 @@ def state_of(db: sqlite3.Connection) -> State:
     ]
     return State(
         frozenset(Cid(cid) for (cid,) in db.execute("SELECT id FROM record")),
-        frozenset(held.record.id for held in listed(db, Filter(now=NOW), limit=1000)),
+        frozenset(held.record.id for held in list_items(db, ItemFilter(now=NOW), limit=1000)),
         frozenset(
             Cid(cid) for (cid,) in db.execute("SELECT id FROM record JOIN document ON doc = record.rowid")
         ),
@@ -127,16 +127,16 @@ def stored(folder: str, name: str, records: Sequence[Record]) -> tuple[State, se
         db.execute("BEGIN")
         for person in PEOPLE:
             person.join(db)
-        set_near(db, NEAR)
+        set_near_authors(db, NEAR)
         for record in records:
             ingest(db, record, now=NOW)
         state = state_of(db)
-        held = [entry.record for cid in state.held if (entry := get(db, cid)) is not None]
+        held = [entry.record for cid in state.held if (entry := get_record(db, cid)) is not None]
         # Whom the reader trusts may change later: the result is that of having trusted them from the start.
-        set_near(db, ())
+        set_near_authors(db, ())
         alone = {Cid(c) for (c,) in db.execute("SELECT id FROM record WHERE head AND shown")}
         assert alone == expected_heads(held, frozenset())
-        set_near(db, NEAR)
+        set_near_authors(db, NEAR)
         assert state_of(db) == state
         db.execute("COMMIT")
     return state, expected_heads(held, NEAR)
@@ -164,9 +164,9 @@ def test_a_stranger_to_a_page_does_not_hide_it_until_he_is_trusted(
     more = chiara.note("Page, defaced", kind="page", time=NOW + 1, item=page.id, replaces=(page.id,))
     for record in (page, more):
         ingest(db, record, now=NOW)
-    assert [held.record.id for held in listed(db, Filter(now=NOW), limit=9)] == [page.id]
-    assert set_near(db, {chiara.author}) == 1
-    assert [held.record.id for held in listed(db, Filter(now=NOW), limit=9)] == [more.id]
-    assert set_near(db, {chiara.author}) == 0
-    set_near(db, ())
-    assert [held.record.id for held in listed(db, Filter(now=NOW), limit=9)] == [page.id]
+    assert [held.record.id for held in list_items(db, ItemFilter(now=NOW), limit=9)] == [page.id]
+    assert set_near_authors(db, {chiara.author}) == 1
+    assert [held.record.id for held in list_items(db, ItemFilter(now=NOW), limit=9)] == [more.id]
+    assert set_near_authors(db, {chiara.author}) == 0
+    set_near_authors(db, ())
+    assert [held.record.id for held in list_items(db, ItemFilter(now=NOW), limit=9)] == [page.id]

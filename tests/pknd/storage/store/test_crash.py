@@ -15,8 +15,8 @@ from pkn_protocol.records.codec import verify_record
 from pkn_protocol.records.ids import Cid, raw_cid
 from pkn_protocol.records.model import Item
 from pknd.storage.store.contents.blocks import get_block
-from pknd.storage.store.engine.database import was_closed_in_order
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.engine.database import was_closed_cleanly
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.sums import PeriodRow, sums_at
 from pknd.storage.store.store import Store
 from tests.support.people import Person
@@ -30,7 +30,7 @@ import asyncio, os, sys
 from pathlib import Path
 from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Payload
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_block
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_block
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
@@ -41,7 +41,7 @@ async def main():
     await store.write(person.join)
 
     async def publish(number):
-        text = str(number).encode() * (1 if number % 3 else IN_ROW_BYTES)
+        text = str(number).encode() * (1 if number % 3 else MAX_IN_ROW_BYTES)
         payload = Payload("text/plain", len(text), raw_cid(text))
         note = person.note(f"Note {number}", time=NOW + number, payload=payload)
 
@@ -76,7 +76,7 @@ def acknowledged_before_kill(home: Path, *, start: int, seconds: float) -> list[
 async def check(home: Path, expected: list[Cid], person: Person) -> None:
     store = Store.open(home)
     for cid in expected:
-        held = await store.read(lambda db, cid=cid: get(db, cid))  # type: ignore[misc]
+        held = await store.read(lambda db, cid=cid: get_record(db, cid))  # type: ignore[misc]
         assert held is not None, "an acknowledged record is missing"
         verify_record(held.record)
         body = held.record.body
@@ -85,7 +85,7 @@ async def check(home: Path, expected: list[Cid], person: Person) -> None:
         block = await store.read(lambda db, root=root: get_block(db, store.files, root))  # type: ignore[misc]
         assert block is not None and raw_cid(block) == root
     rows = await store.read(lambda db: [Cid(c) for (c,) in db.execute("SELECT id FROM record")])
-    records = [(await store.read(lambda db, cid=cid: get(db, cid))) for cid in rows]  # type: ignore[misc]
+    records = [(await store.read(lambda db, cid=cid: get_record(db, cid))) for cid in rows]  # type: ignore[misc]
     periods: dict[int, list[Cid]] = {}
     for held in records:
         assert held is not None
@@ -93,7 +93,7 @@ async def check(home: Path, expected: list[Cid], person: Person) -> None:
     sums = await store.read(lambda db: sums_at(db, person.author, [b""], at=2**47, floor=None))
     assert sums == {PeriodRow(b"", person.author, period): sum_of(ids) for period, ids in periods.items()}
     await store.close()
-    assert was_closed_in_order(store.path)
+    assert was_closed_cleanly(store.path)
 
 
 async def blows(home: Path, person: Person, rounds: int) -> None:

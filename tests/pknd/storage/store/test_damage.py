@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from pknd.base.advice import in_words
-from pknd.storage.store.engine.backups import backups, good_backups
+from pknd.storage.store.engine.backups import intact_backups, list_backups
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.store import Store
 from tests.support.homes import filled_home
 from tests.support.people import NOW, Person
@@ -35,10 +35,10 @@ async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writ
 ) -> None:
     await filled_home(tmp_path, anna, notes=NOTES)
     overwrite_middle(tmp_path / "pkn.db")
-    before = backups(tmp_path)
-    store = Store.open(tmp_path, checked_bytes=0)
-    store.look_through()
-    await store.looked()
+    before = list_backups(tmp_path)
+    store = Store.open(tmp_path, max_checked_bytes=0)
+    store.start_damage_check()
+    await store.wait_for_initial_check()
     await settle()
     assert store.is_damaged
     [problem] = store.problems
@@ -51,7 +51,7 @@ async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writ
     assert await store.read(lambda db: db.execute("SELECT count(*) FROM device").fetchone()) == (1,)
     await store.maintain(now=NOW)
     await store.close()
-    assert backups(tmp_path) == before
+    assert list_backups(tmp_path) == before
 
 
 @pytest.mark.slow
@@ -62,7 +62,7 @@ async def test_damage_that_a_reader_meets_ends_writing_too(tmp_path: Path, anna:
     with pytest.raises(StoreDamaged):
         for number in range(NOTES):
             cid = anna.note(f"Note {number}", excerpt="x" * 500, time=NOW + number).id
-            await store.read(lambda db, cid=cid: get(db, cid))  # type: ignore[misc]
+            await store.read(lambda db, cid=cid: get_record(db, cid))  # type: ignore[misc]
     with pytest.raises(StoreDamaged):
         await store.write(lambda db: db.execute("SELECT 1"))
     await store.close()
@@ -73,7 +73,7 @@ async def test_a_retraction_in_a_damaged_database_leaves_the_good_backups(
     tmp_path: Path, anna: Person
 ) -> None:
     await filled_home(tmp_path, anna, notes=NOTES)
-    before = backups(tmp_path)
+    before = list_backups(tmp_path)
     store = Store.open(tmp_path)
     overwrite_middle(tmp_path / "pkn.db")
     try:
@@ -85,17 +85,17 @@ async def test_a_retraction_in_a_damaged_database_leaves_the_good_backups(
     assert store.is_damaged
     await store.maintain(now=NOW)
     await store.close()
-    assert backups(tmp_path) == before == list(good_backups(tmp_path))
+    assert list_backups(tmp_path) == before == list(intact_backups(tmp_path))
 
 
 @pytest.mark.slow
 async def test_a_damaged_backup_is_passed_over_and_replaced(tmp_path: Path, anna: Person) -> None:
     await filled_home(tmp_path, anna, notes=NOTES)
-    [good] = backups(tmp_path)
+    [good] = list_backups(tmp_path)
     newer = good.with_name("pkn-20991231T000000.db")
     newer.write_bytes(good.read_bytes())
     overwrite_middle(newer)
-    assert list(good_backups(tmp_path)) == [good]
+    assert list(intact_backups(tmp_path)) == [good]
 
 
 @pytest.mark.slow

@@ -13,11 +13,11 @@ import pytest
 from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.storage.store.contents.blocks import get_block, put_block
-from pknd.storage.store.engine.backups import backups, make_backup
+from pknd.storage.store.engine.backups import list_backups, make_backup
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts, get
+from pknd.storage.store.records.lookup import get_record, store_counts
 from pknd.storage.store.store import Store
 from tests.support.disk import small_volume
 from tests.support.homes import occupy
@@ -57,12 +57,12 @@ async def test_a_write_without_room_is_refused_and_later_ones_succeed(
             assert "free some space" in error.hint
             refused.append(note)
     assert refused
-    assert await small.read(lambda db: get(db, kept.id) is not None)
-    assert not any([await small.read(lambda db, n=n: get(db, n.id) is not None) for n in refused])  # type: ignore[misc]
+    assert await small.read(lambda db: get_record(db, kept.id) is not None)
+    assert not any([await small.read(lambda db, n=n: get_record(db, n.id) is not None) for n in refused])  # type: ignore[misc]
     ballast.unlink()
     for note in refused:
         await small.write(lambda db, note=note: ingest(db, note, now=NOW))  # type: ignore[misc]
-    assert (await small.read(counts)).items == 21
+    assert (await small.read(store_counts)).items == 21
 
 
 async def test_a_block_without_room_leaves_neither_row_nor_file(
@@ -79,7 +79,7 @@ async def test_a_block_without_room_leaves_neither_row_nor_file(
     ballast = occupy(volume)
     with pytest.raises(DiskFull):
         await small.write(work)
-    assert not await small.read(lambda db: get(db, note.id) is not None)
+    assert not await small.read(lambda db: get_record(db, note.id) is not None)
     assert [path for path in (small.home / "blocks").rglob("*") if path.is_file()] == []
     ballast.unlink()
     await small.write(work)
@@ -100,7 +100,7 @@ async def test_a_retraction_on_a_full_disk_is_finished_once_there_is_room(
     await small.maintain(now=NOW)
     files = [path for path in small.home.rglob("*") if path.is_file()]
     assert [path for path in files if b"zanzibarine" in path.read_bytes()] == []
-    assert (await small.read(counts)).items == 400
+    assert (await small.read(store_counts)).items == 400
 
 
 async def test_a_home_on_a_full_volume_is_refused_in_words(volume: Path) -> None:
@@ -118,6 +118,6 @@ async def test_a_backup_that_has_no_room_takes_none_from_others(
     os.truncate(volume / "ballast", (volume / "ballast").stat().st_size - size // 2)
     pieces: list[None] = []
     with contextlib.closing(open_reader(small.path)) as source, pytest.raises(DiskFull):
-        make_backup(source, small.home, now=NOW, go_on=lambda: pieces.append(None))
+        make_backup(source, small.home, now=NOW, check_cancelled=lambda: pieces.append(None))
     assert pieces == []
-    assert backups(small.home) == []
+    assert list_backups(small.home) == []

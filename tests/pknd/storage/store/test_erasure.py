@@ -14,11 +14,11 @@ import pytest
 
 from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Payload, Record
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_block
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_block
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.records.lookup import store_counts
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.store import Store
 from tests.support.disk import files_with
@@ -32,7 +32,7 @@ holding = partial(files_with, log_index=True)
 
 
 def telling(person: Person, word: str, number: int) -> Record:
-    text = word.encode() * (1 + number % 2 * (IN_ROW_BYTES // len(word)))
+    text = word.encode() * (1 + number % 2 * (MAX_IN_ROW_BYTES // len(word)))
     payload = Payload("text/plain", len(text), raw_cid(text))
     return person.note(
         f"About {word}", time=NOW + number, excerpt=f"It is {word}.", tags=(word,), payload=payload
@@ -46,7 +46,7 @@ def fill(db: sqlite3.Connection, store: Store, person: Person, words: list[str])
     for number, word in enumerate(words):
         record = telling(person, word, number)
         row = ingest(db, record, now=NOW).rowid
-        text = word.encode() * (1 + number % 2 * (IN_ROW_BYTES // len(word)))
+        text = word.encode() * (1 + number % 2 * (MAX_IN_ROW_BYTES // len(word)))
         put_block(db, store.files, raw_cid(text), text, record=row)
         records.append(record)
     return records
@@ -71,7 +71,7 @@ async def test_a_retracted_word_is_in_no_file(count: int, store: Store, anna: Pe
         await store.write(lambda db, r=record: ingest(db, anna.retraction(r.item_id), now=NOW))  # type: ignore[misc]
     assert await store.erase_traces()
     assert holding(store.home, WORD) == set()
-    assert (await store.read(counts)).items == 0
+    assert (await store.read(store_counts)).items == 0
 
 
 @pytest.mark.slow
@@ -140,13 +140,13 @@ async def test_what_a_crash_left_over_is_erased_at_the_next_start(
 async def test_beginnings_are_deleted_once_a_retraction_and_what_was_open_is_lost_and_nothing_else(
     store: Store, anna: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.storage.store.store.AT_ONCE_BYTES", 0)
+    monkeypatch.setattr("pknd.storage.store.store.MAX_AWAITED_ERASURE_BYTES", 0)
     records = await store.write(lambda db: fill(db, store, anna, ["zanzibarine", "otherwise zanzibarine"]))
 
     def beginning(block: bytes) -> PartialFile:
-        into = store.files.partials.open(raw_cid(block), most_bytes=2**20)
+        into = store.files.partials.open(raw_cid(block), max_bytes=2**20)
         into.begin()
-        into.take(memoryview(block))
+        into.append(memoryview(block))
         return into
 
     before, after = bytes(2**17), bytes(2**18)
@@ -158,7 +158,7 @@ async def test_beginnings_are_deleted_once_a_retraction_and_what_was_open_is_los
     await store.write(lambda db: ingest(db, anna.note("Something else", time=NOW), now=NOW))
     assert not await store.erase_traces()
     assert stays.path.exists()
-    await asyncio.to_thread(store.files.adopt, [(raw_cid(before), lost), (raw_cid(after), stays)])
+    await asyncio.to_thread(store.files.move_into_place, [(raw_cid(before), lost), (raw_cid(after), stays)])
     assert not store.files.exists(raw_cid(before))
     assert store.files.read(raw_cid(after)) == after
     for into in (lost, stays):

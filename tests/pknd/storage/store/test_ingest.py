@@ -15,17 +15,17 @@ from pkn_protocol.text.analysis import analyse
 from pknd.storage.store.contents.blocks import is_complete, put_block, set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.floors import Floor, floor_of, forget_below
+from pknd.storage.store.records.floors import Floor, floor_of, raise_author_floor
 from pknd.storage.store.records.forgetting import forget_stranger
-from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import (
-    Filter,
-    counts,
-    get,
-    listed,
-    of_shorts,
-    versions,
-    with_prefix,
+    ItemFilter,
+    get_record,
+    ids_in_range,
+    list_items,
+    resolve_short_ids,
+    store_counts,
+    stored_versions,
 )
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retract import retraction_of
@@ -39,22 +39,22 @@ EPOCH = EpochKey(b"k" * 32)
 
 
 def titles(db: sqlite3.Connection, now: int, **wanted: object) -> list[str]:
-    found = listed(db, Filter(now=now, **wanted), limit=50)  # type: ignore[arg-type]
+    found = list_items(db, ItemFilter(now=now, **wanted), limit=50)  # type: ignore[arg-type]
     return [held.record.body.title for held in found if isinstance(held.record.body, Item)]
 
 
 def found_by(db: sqlite3.Connection, word: str) -> int:
-    return IndexReader(db).frequency(analyse(word, "en"), public_only=False)
+    return IndexReader(db).document_frequency(analyse(word, "en"), public_only=False)
 
 
 def test_a_record_is_taken_once(db: sqlite3.Connection, anna: Person) -> None:
-    assert anna.join(db).status is Status.ADDED
+    assert anna.join(db).status is IngestStatus.ADDED
     note = anna.note("Knots", excerpt="A bowline holds.")
     first = ingest(db, note, now=NOW)
     again = ingest(db, note, now=NOW)
-    assert (first.status, again.status) == (Status.ADDED, Status.KNOWN)
+    assert (first.status, again.status) == (IngestStatus.ADDED, IngestStatus.KNOWN)
     assert first.rowid == again.rowid
-    held = get(db, note.id)
+    held = get_record(db, note.id)
     assert held is not None and held.record == note and held.head and held.shown
     assert titles(db, NOW) == ["Knots"]
     assert found_by(db, "knots") == 1
@@ -62,10 +62,10 @@ def test_a_record_is_taken_once(db: sqlite3.Connection, anna: Person) -> None:
 
 def test_a_record_by_a_device_that_is_not_known_waits_outside(db: sqlite3.Connection, anna: Person) -> None:
     note = anna.note("Knots")
-    assert ingest(db, note, now=NOW).status is Status.UNKNOWN_DEVICE
-    assert get(db, note.id) is None
+    assert ingest(db, note, now=NOW).status is IngestStatus.UNKNOWN_DEVICE
+    assert get_record(db, note.id) is None
     anna.join(db)
-    assert ingest(db, note, now=NOW).status is Status.ADDED
+    assert ingest(db, note, now=NOW).status is IngestStatus.ADDED
 
 
 def test_a_device_belongs_to_one_author(db: sqlite3.Connection, anna: Person, bruno: Person) -> None:
@@ -77,44 +77,44 @@ def test_a_device_belongs_to_one_author(db: sqlite3.Connection, anna: Person, br
         kind="device",
         body=Device(DeviceId(anna.device.public), "mine", countersign_device(bruno.author, anna.device, NOW)),
     )
-    assert ingest(db, stolen, now=NOW).status is Status.REFUSED
+    assert ingest(db, stolen, now=NOW).status is IngestStatus.REFUSED
     in_annas_name = sign_record(
         author=anna.author, key=bruno.device, time=NOW, kind="note", body=Item("Not hers")
     )
     bruno.join(db)
-    assert ingest(db, in_annas_name, now=NOW).status is Status.REFUSED
+    assert ingest(db, in_annas_name, now=NOW).status is IngestStatus.REFUSED
 
 
 @pytest.mark.parametrize(
     ("ahead", "status", "visible"),
     [
-        (0, Status.ADDED, True),
-        (10 * 60_000, Status.ADDED, True),
-        (10 * 60_000 + 1, Status.ADDED, False),
-        (DAY, Status.ADDED, False),
-        (DAY + 1, Status.REFUSED, False),
+        (0, IngestStatus.ADDED, True),
+        (10 * 60_000, IngestStatus.ADDED, True),
+        (10 * 60_000 + 1, IngestStatus.ADDED, False),
+        (DAY, IngestStatus.ADDED, False),
+        (DAY + 1, IngestStatus.REFUSED, False),
     ],
 )
 def test_a_time_ahead_hides_a_record_and_further_ahead_refuses_it(
-    db: sqlite3.Connection, anna: Person, ahead: int, status: Status, visible: bool
+    db: sqlite3.Connection, anna: Person, ahead: int, status: IngestStatus, visible: bool
 ) -> None:
     anna.join(db)
     note = anna.note("Tomorrow", time=NOW + ahead)
     assert ingest(db, note, now=NOW).status is status
     assert (titles(db, NOW) == ["Tomorrow"]) is visible
-    if status is Status.ADDED:
+    if status is IngestStatus.ADDED:
         assert titles(db, NOW + DAY) == ["Tomorrow"]
 
 
 def test_an_expired_record_is_neither_let_in_nor_shown_nor_kept(db: sqlite3.Connection, anna: Person) -> None:
     anna.join(db)
-    assert ingest(db, anna.note("Gone", expires=NOW), now=NOW).status is Status.REFUSED
+    assert ingest(db, anna.note("Gone", expires=NOW), now=NOW).status is IngestStatus.REFUSED
     passing = anna.note("Passing", expires=NOW + 1)
-    assert ingest(db, passing, now=NOW).status is Status.ADDED
+    assert ingest(db, passing, now=NOW).status is IngestStatus.ADDED
     assert titles(db, NOW) == ["Passing"]
     assert titles(db, NOW + 1) == []
     assert remove_expired(db, now=NOW + 1, limit=10).records == 1
-    assert get(db, passing.id) is None
+    assert get_record(db, passing.id) is None
     assert found_by(db, "passing") == 0
 
 
@@ -123,7 +123,7 @@ def test_what_is_not_understood_is_kept_and_passed_on_but_not_shown(
 ) -> None:
     anna.join(db)
     strange = anna.note("Strange", extra={"!rule": 1})
-    assert ingest(db, strange, now=NOW).status is Status.ADDED
+    assert ingest(db, strange, now=NOW).status is IngestStatus.ADDED
     assert titles(db, NOW) == []
     assert found_by(db, "strange") == 0
     assert sum(s.count for s in sums_at(db, anna.author, [b""], at=NOW, floor=None).values()) == 2
@@ -138,12 +138,12 @@ def test_a_retraction_that_is_not_understood_takes_nothing_back(
     ingest(db, note, now=NOW)
     conditional = anna.record("retraction", Retraction(), item=note.id, extra={"!from": NOW + DAY})
     outcome = ingest(db, conditional, now=NOW)
-    assert (outcome.status, outcome.removed) == (Status.ADDED, 0)
+    assert (outcome.status, outcome.removed_count) == (IngestStatus.ADDED, 0)
     assert titles(db, NOW) == ["Still here"]
     assert found_by(db, "still") == 1
     assert retraction_of(db, note.id) is None
     later = anna.note("Said again", time=NOW + 1, item=note.id, replaces=(note.id,))
-    assert ingest(db, later, now=NOW).status is Status.ADDED
+    assert ingest(db, later, now=NOW).status is IngestStatus.ADDED
     # It travels like any other.
     assert sum(s.count for s in sums_at(db, anna.author, [b""], at=NOW + 1, floor=None).values()) == 4
 
@@ -153,8 +153,8 @@ def test_a_device_that_is_not_understood_joins_nothing(db: sqlite3.Connection, a
     strange = sign_record(
         author=anna.author, key=anna.key, time=NOW, kind="device", body=body, extra={"!until": NOW + DAY}
     )
-    assert ingest(db, strange, now=NOW).status is Status.ADDED
-    assert ingest(db, anna.note("By whom?"), now=NOW).status is Status.UNKNOWN_DEVICE
+    assert ingest(db, strange, now=NOW).status is IngestStatus.ADDED
+    assert ingest(db, anna.note("By whom?"), now=NOW).status is IngestStatus.UNKNOWN_DEVICE
     assert devices_of(db, anna.author) == []
 
 
@@ -165,10 +165,10 @@ def test_what_is_sealed_in_a_record_that_is_not_understood_stays_closed(
     inner = anna.note("Only under a condition", audience="trusted")
     plain = anna.sealed(inner, EPOCH)
     strange = anna.record("sealed", plain.body, extra={"!seen": 1})
-    assert ingest(db, strange, now=NOW, inner=inner).status is Status.ADDED
+    assert ingest(db, strange, now=NOW, inner=inner).status is IngestStatus.ADDED
     assert titles(db, NOW) == []
-    assert get(db, inner.id) is None
-    assert ingest(db, plain, now=NOW, inner=inner).status is Status.ADDED
+    assert get_record(db, inner.id) is None
+    assert ingest(db, plain, now=NOW, inner=inner).status is IngestStatus.ADDED
     assert titles(db, NOW) == ["Only under a condition"]
 
 
@@ -189,10 +189,10 @@ def test_a_newer_version_takes_the_place_of_the_older(db: sqlite3.Connection, an
     first = anna.note("Old words")
     second = anna.note("New phrases", time=NOW + 1, item=first.id, replaces=(first.id,))
     for record in (second, first):  # the later one arrives first
-        assert ingest(db, record, now=NOW).status is Status.ADDED
+        assert ingest(db, record, now=NOW).status is IngestStatus.ADDED
     assert titles(db, NOW) == ["New phrases"]
     assert (found_by(db, "words"), found_by(db, "phrases")) == (0, 1)
-    assert [held.record.id for held in versions(db, first.id)] == [second.id, first.id]
+    assert [held.record.id for held in stored_versions(db, first.id)] == [second.id, first.id]
 
 
 def test_two_heads_show_as_two(db: sqlite3.Connection, anna: Person) -> None:
@@ -226,7 +226,7 @@ def test_blocked_authors_are_not_shown(db: sqlite3.Connection, anna: Person) -> 
     ingest(db, anna.note("Noise"), now=NOW)
     set_opinion(db, anna.author, "blocked", None, NOW)
     assert titles(db, NOW) == []
-    assert counts(db).items == 0
+    assert store_counts(db).items == 0
 
 
 def test_lists_are_filtered_by_tag_author_kind_time_and_audience(
@@ -257,12 +257,12 @@ def test_a_sealed_record_travels_as_one_and_is_cited_as_the_other(
     inner = anna.note("Secret plan", audience="trusted")
     outer = anna.sealed(inner, epoch)
     outcome = ingest(db, outer, now=NOW, inner=inner)
-    held = get(db, inner.id)
+    held = get_record(db, inner.id)
     assert held is not None and outcome.rowid == held.rowid and held.scope == epoch.tag
     sums = sums_at(db, anna.author, [b"", epoch.tag], at=NOW, floor=None)
     assert {(row.scope, total.count) for row, total in sums.items()} == {(b"", 1), (epoch.tag, 1)}
-    assert with_prefix(db, outer.id, outer.id, most=2) == []
-    assert with_prefix(db, inner.id, inner.id, most=2) == [inner.id]
+    assert ids_in_range(db, outer.id, outer.id, limit=2) == []
+    assert ids_in_range(db, inner.id, inner.id, limit=2) == [inner.id]
     assert ingest(db, outer, now=NOW, inner=inner).rowid == held.rowid
 
 
@@ -273,7 +273,7 @@ def test_a_sealed_record_can_be_opened_later(db: sqlite3.Connection, anna: Perso
     outer = anna.sealed(inner, epoch)
     ingest(db, outer, now=NOW)
     assert titles(db, NOW) == []
-    assert ingest(db, outer, now=NOW, inner=inner).status is Status.ADDED
+    assert ingest(db, outer, now=NOW, inner=inner).status is IngestStatus.ADDED
     assert titles(db, NOW) == ["Secret plan"]
 
 
@@ -284,9 +284,9 @@ def test_a_sealed_record_that_turns_out_to_be_retracted_goes(db: sqlite3.Connect
     outer = anna.sealed(inner, epoch)
     ingest(db, outer, now=NOW)
     ingest(db, anna.retraction(inner.id), now=NOW)
-    assert get(db, outer.id) is not None
-    assert ingest(db, outer, now=NOW, inner=inner).status is Status.RETRACTED
-    assert get(db, outer.id) is None
+    assert get_record(db, outer.id) is not None
+    assert ingest(db, outer, now=NOW, inner=inner).status is IngestStatus.RETRACTED
+    assert get_record(db, outer.id) is None
     assert list(sums_at(db, anna.author, [epoch.tag], at=NOW, floor=None)) == []
 
 
@@ -297,18 +297,18 @@ def test_one_record_sealed_twice_is_shown_once_and_counted_twice(
     before, after = EpochKey(b"k" * 32), EpochKey(b"l" * 32)
     inner = anna.note("Secret plan", audience="trusted")
     first, second = anna.sealed(inner, before), anna.sealed(inner, after)
-    assert ingest(db, first, now=NOW, inner=inner).status is Status.ADDED
-    assert ingest(db, second, now=NOW, inner=inner).status is Status.ADDED
+    assert ingest(db, first, now=NOW, inner=inner).status is IngestStatus.ADDED
+    assert ingest(db, second, now=NOW, inner=inner).status is IngestStatus.ADDED
     assert titles(db, NOW) == ["Secret plan"]
     ingest(db, anna.retraction(inner.id), now=NOW)
     assert titles(db, NOW) == []
-    assert not any(get(db, record.id) is not None for record in (inner, first, second))
+    assert not any(get_record(db, record.id) is not None for record in (inner, first, second))
     assert list(sums_at(db, anna.author, [before.tag, after.tag], at=NOW, floor=None)) == []
 
 
 def test_a_record_for_a_circle_is_refused_unsealed(db: sqlite3.Connection, anna: Person) -> None:
     anna.join(db)
-    assert ingest(db, anna.note("Secret", audience="trusted"), now=NOW).status is Status.REFUSED
+    assert ingest(db, anna.note("Secret", audience="trusted"), now=NOW).status is IngestStatus.REFUSED
 
 
 def test_what_was_retracted_is_gone_and_does_not_come_back(
@@ -322,15 +322,15 @@ def test_what_was_retracted_is_gone_and_does_not_come_back(
     for record in (first, second, remark):
         ingest(db, record, now=NOW)
     taken_back = anna.retraction(first.id)
-    assert ingest(db, taken_back, now=NOW).removed == 3
+    assert ingest(db, taken_back, now=NOW).removed_count == 3
     third = anna.note("Mistake once more", time=NOW + 2, item=first.id, replaces=(second.id,))
     for record in (first, second, third, remark):
         outcome = ingest(db, record, now=NOW)
-        assert (outcome.status, outcome.by) == (Status.RETRACTED, taken_back.id)
+        assert (outcome.status, outcome.retraction_id) == (IngestStatus.RETRACTED, taken_back.id)
     assert titles(db, NOW) == []
     assert found_by(db, "mistake") == 0
     assert all(retraction_of(db, record.id) == taken_back.id for record in (first, second, remark))
-    assert get(db, taken_back.id) is not None
+    assert get_record(db, taken_back.id) is not None
 
 
 def test_a_retraction_that_comes_first_keeps_its_item_out(
@@ -341,11 +341,11 @@ def test_a_retraction_that_comes_first_keeps_its_item_out(
     first = anna.note("Page", kind="page")
     by_bruno = bruno.note("Page, extended", kind="page", time=NOW + 1, item=first.id, replaces=(first.id,))
     ingest(db, anna.retraction(first.id), now=NOW)
-    assert ingest(db, by_bruno, now=NOW, near={bruno.author}).status is Status.ADDED
-    assert ingest(db, first, now=NOW).status is Status.RETRACTED
+    assert ingest(db, by_bruno, now=NOW, near={bruno.author}).status is IngestStatus.ADDED
+    assert ingest(db, first, now=NOW).status is IngestStatus.RETRACTED
     # Now it is known whose item it was.
-    assert get(db, by_bruno.id) is None
-    assert ingest(db, by_bruno, now=NOW, near={bruno.author}).status is Status.RETRACTED
+    assert get_record(db, by_bruno.id) is None
+    assert ingest(db, by_bruno, now=NOW, near={bruno.author}).status is IngestStatus.RETRACTED
 
 
 def test_anothers_retraction_takes_only_what_is_his(
@@ -359,7 +359,7 @@ def test_anothers_retraction_takes_only_what_is_his(
         ingest(db, record, now=NOW, near={bruno.author})
     assert titles(db, NOW) == ["Page, extended"]
     ingest(db, bruno.retraction(first.id), now=NOW)
-    assert get(db, first.id) is not None and get(db, by_bruno.id) is None
+    assert get_record(db, first.id) is not None and get_record(db, by_bruno.id) is None
     assert retraction_of(db, first.id) is None
 
 
@@ -369,14 +369,14 @@ def test_forgetting_raises_the_floor_and_makes_no_holes(db: sqlite3.Connection, 
     for note in notes:
         ingest(db, note, now=NOW)
     floor = Floor(notes[3].time, notes[3].id)
-    assert forget_below(db, anna.author, floor).records == 3
+    assert raise_author_floor(db, anna.author, floor).records == 3
     assert titles(db, NOW) == ["Note 5", "Note 4", "Note 3"]
     assert floor_of(db, anna.author) == floor
-    assert ingest(db, notes[0], now=NOW).status is Status.REFUSED
-    assert forget_below(db, anna.author, Floor(0, Cid(b""))).records == 0
+    assert ingest(db, notes[0], now=NOW).status is IngestStatus.REFUSED
+    assert raise_author_floor(db, anna.author, Floor(0, Cid(b""))).records == 0
     assert floor_of(db, anna.author) == floor
     # The device record is standing: it stays, whatever its time.
-    assert ingest(db, anna.note("Later", time=NOW + 9), now=NOW).status is Status.ADDED
+    assert ingest(db, anna.note("Later", time=NOW + 9), now=NOW).status is IngestStatus.ADDED
 
 
 def test_removing_an_author_leaves_nothing_to_find(
@@ -390,7 +390,7 @@ def test_removing_an_author_leaves_nothing_to_find(
         ingest(db, record, now=NOW, near={bruno.author})
     forget_stranger(db, bruno.author, wholly=False)
     assert titles(db, NOW) == ["Shared page"]
-    assert ingest(db, bruno.note("Back"), now=NOW).status is Status.UNKNOWN_DEVICE
+    assert ingest(db, bruno.note("Back"), now=NOW).status is IngestStatus.UNKNOWN_DEVICE
     assert list(sums_at(db, bruno.author, [b""], at=NOW, floor=None)) == []
 
 
@@ -419,7 +419,7 @@ def test_a_retraction_of_a_device_is_kept_among_the_standing_records(
         kind="retraction",
         body=DeviceRetraction(DeviceId(anna.device.public)),
     )
-    assert ingest(db, record, now=NOW).status is Status.ADDED
+    assert ingest(db, record, now=NOW).status is IngestStatus.ADDED
     [(row, total)] = sums_at(db, anna.author, [b""], at=NOW, floor=None).items()
     assert (row.period, total.count) == (0, 2)
 
@@ -432,12 +432,12 @@ def test_a_short_id_means_records_of_its_author_and_what_was_retracted(
     note = anna.note("Knots")
     ingest(db, note, now=NOW)
     short = short_id(note.id)
-    assert [cid for cid, _ in of_shorts(db, anna.author, [short])] == [note.id]
-    assert [cid for cid, _ in of_shorts(db, bruno.author, [short])] == []
-    assert [cid for cid, _ in of_shorts(db, anna.author, [ShortId(bytes(8))])] == []
+    assert [cid for cid, _ in resolve_short_ids(db, anna.author, [short])] == [note.id]
+    assert [cid for cid, _ in resolve_short_ids(db, bruno.author, [short])] == []
+    assert [cid for cid, _ in resolve_short_ids(db, anna.author, [ShortId(bytes(8))])] == []
     ingest(db, anna.retraction(note.id), now=NOW)
     # It is answered with its retraction.
-    assert [cid for cid, _ in of_shorts(db, anna.author, [short])] == [note.id]
+    assert [cid for cid, _ in resolve_short_ids(db, anna.author, [short])] == [note.id]
 
 
 @pytest.mark.slow
@@ -453,6 +453,8 @@ def test_a_short_id_is_found_without_going_through_all_records_of_its_author(
         for note in notes:
             ingest(db, note, now=NOW)
         steps.clear()
-        assert [cid for cid, _ in of_shorts(db, anna.author, [short_id(notes[0].id)])] == [notes[0].id]
+        assert [cid for cid, _ in resolve_short_ids(db, anna.author, [short_id(notes[0].id)])] == [
+            notes[0].id
+        ]
         costs.append(len(steps))
     assert costs[1] < 2 * costs[0]

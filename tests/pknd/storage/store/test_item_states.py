@@ -13,9 +13,9 @@ from pkn_protocol.pages.rules import compute_item_state
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.departures import apply_admin
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import (
@@ -24,7 +24,12 @@ from pknd.storage.store.records.version_list import (
     version_numbers,
     writers_of,
 )
-from pknd.storage.store.records.versions import knowledge, records_of, refresh_stale, set_near
+from pknd.storage.store.records.versions import (
+    gather_knowledge,
+    refresh_stale_items,
+    set_near_authors,
+    state_records_of,
+)
 from tests.protocol.pages.forgeries import PEOPLE, Forger
 from tests.protocol.pages.members import ADMIN, CIRCLE, payload_of
 from tests.support.people import NOW
@@ -41,11 +46,11 @@ _QUERIES = (
 )
 
 
-def arrival_of(record: Record, *, has_text: bool) -> Arrival:
+def arrival_of(record: Record, *, has_text: bool) -> IncomingRecord:
     [author] = [one for one in PEOPLE if one.author == record.author]
     if record.audience is None:
-        return Arrival(record, complete=has_text)
-    return Arrival(author.sealed(record, EPOCH), record, complete=has_text)
+        return IncomingRecord(record, complete=has_text)
+    return IncomingRecord(author.sealed(record, EPOCH), record, complete=has_text)
 
 
 def receive(db: sqlite3.Connection, random: Random, records: Sequence[Record], texts: set[Cid]) -> None:
@@ -54,7 +59,7 @@ def receive(db: sqlite3.Connection, random: Random, records: Sequence[Record], t
     disorder = random.choice([0, 3, 100])
     waiting.sort(key=lambda one: records.index(one) + random.uniform(0, disorder))
     facts = [
-        lambda: set_near(db, [one.author for one in PEOPLE[:3]]),
+        lambda: set_near_authors(db, [one.author for one in PEOPLE[:3]]),
         lambda: apply_admin(db, CIRCLE, ADMIN, None, set()),
     ]
     while waiting or facts:
@@ -69,9 +74,11 @@ def receive(db: sqlite3.Connection, random: Random, records: Sequence[Record], t
 
 
 def assert_as_defined(db: sqlite3.Connection, item: Cid) -> None:
-    defined, _ = compute_item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
+    defined, _ = compute_item_state(
+        item, (one.record for one in state_records_of(db, item)), gather_knowledge(db, item)
+    )
     assert state_of(db, item) == defined
-    held = versions(db, item)
+    held = stored_versions(db, item)
     numbers = version_numbers(held, item, defined.late_versions)
     expected = sorted(((numbers[one.record.id], one.rowid) for one in held), reverse=True)
     assert [(number, one.rowid) for number, one in numbered_versions(db, item)] == expected
@@ -85,7 +92,7 @@ def set_texts(db: sqlite3.Connection, records: Sequence[Record], texts: set[Cid]
         "UPDATE payload SET complete = ? WHERE record = (SELECT rowid FROM record WHERE id = ?)",
         [(one.id in texts, one.id) for one in records],
     )
-    refresh_stale(db)
+    refresh_stale_items(db)
 
 
 def hides_owner(record: Record, owner: AuthorId) -> bool:
@@ -143,10 +150,10 @@ def test_forks_with_wrong_clocks_and_late_texts_give_the_defined_state(
                 assert_as_defined(db, records[0].id)
             set_texts(db, records[-3:], {one.id for one in records if random.random() < 0.8})
             assert_as_defined(db, records[0].id)
-        for last in reversed(versions(db, records[0].id)[-4:]):
+        for last in reversed(stored_versions(db, records[0].id)[-4:]):
             remove_records(db, [last.rowid])
             assert_as_defined(db, records[0].id)
             names = "SELECT name FROM item_name CROSS JOIN record ON record.rowid = record WHERE item = ?"
-            titles = {body_of(held.record).title.lower() for held in versions(db, records[0].id)}
+            titles = {body_of(held.record).title.lower() for held in stored_versions(db, records[0].id)}
             assert {name for (name,) in db.execute(names, (records[0].id,))} == titles
     db.execute("ROLLBACK")

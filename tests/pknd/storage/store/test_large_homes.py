@@ -8,12 +8,18 @@ from collections.abc import Callable
 import pytest
 
 from pknd.finding.search.matching.local import filter_documents
-from pknd.storage.store.contents.missing import missing_rows
+from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index import index, recent
 from pknd.storage.store.news.unread import count_unseen
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.lookup import Filter, counts, current, listed, of_kind
-from pknd.storage.store.records.retention import strangers, usage
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.lookup import (
+    ItemFilter,
+    current_record,
+    list_items,
+    records_of_kind,
+    store_counts,
+)
+from pknd.storage.store.records.retention import disk_usage, strangers_to_evict
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -22,21 +28,21 @@ pytestmark = pytest.mark.slow
 def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, anna: Person) -> None:
     anna.join(db)
     reads: dict[str, Callable[[], object]] = {
-        "filter": lambda: filter_documents(db, range(1, 65), Filter(now=NOW, author=anna.author)),
-        "profile": lambda: current(db, anna.author, "profile"),
-        "grants": lambda: list(of_kind(db, "grant", anna.author)),
-        "list": lambda: listed(db, Filter(now=NOW), limit=20),
-        "missing": lambda: missing_rows(db),
-        "strangers": lambda: strangers(db, {anna.author}, {}),
-        "room": lambda: usage(db, anna.author),
-        "counts": lambda: counts(db),
+        "filter": lambda: filter_documents(db, range(1, 65), ItemFilter(now=NOW, author=anna.author)),
+        "profile": lambda: current_record(db, anna.author, "profile"),
+        "grants": lambda: list(records_of_kind(db, "grant", anna.author)),
+        "list": lambda: list_items(db, ItemFilter(now=NOW), limit=20),
+        "missing": lambda: missing_content_rows(db),
+        "strangers": lambda: strangers_to_evict(db, {anna.author}, {}),
+        "room": lambda: disk_usage(db, anna.author),
+        "counts": lambda: store_counts(db),
         "news": lambda: count_unseen(db, now=NOW),
     }
     steps: list[None] = []
     db.set_progress_handler(lambda: steps.append(None), 1)
     taken: dict[str, list[int]] = {name: [] for name in reads}
     for numbers in (range(100), range(100, 500)):
-        ingest_many(db, [Arrival(anna.note(f"N{n}", time=NOW - n)) for n in numbers], now=NOW)
+        ingest_many(db, [IncomingRecord(anna.note(f"N{n}", time=NOW - n)) for n in numbers], now=NOW)
         for name, read in reads.items():
             steps.clear()
             read()
@@ -48,12 +54,12 @@ def test_a_few_changed_documents_leave_the_runs_of_the_index_alone(
     db: sqlite3.Connection, anna: Person
 ) -> None:
     anna.join(db)
-    added = ingest_many(db, [Arrival(anna.note(f"N{n}", time=NOW - n)) for n in range(250)], now=NOW)
-    statements, postings = list[str](), recent.all_of(db)[0]
+    added = ingest_many(db, [IncomingRecord(anna.note(f"N{n}", time=NOW - n)) for n in range(250)], now=NOW)
+    statements, postings = list[str](), recent.read_all(db)[0]
     db.set_trace_callback(statements.append)
-    index.change_documents(db, [], [(int(postings.docs[0]), int(postings.stems[0]))], whole=[])
+    index.update_postings(db, [], [(int(postings.docs[0]), int(postings.stems[0]))], full_text_docs=[])
     for outcome, purges in zip(added, (0, 0, 1), strict=False):
         index.remove_document(db, outcome.rowid)
         while not index.is_tidy(db):
-            index.tidy_some(db)
+            index.tidy_one_step(db)
         assert sum("FROM posting WHERE" in statement for statement in statements) == purges

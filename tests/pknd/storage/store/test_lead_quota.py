@@ -18,7 +18,7 @@ def test_a_lead_without_room_is_forgotten_with_the_list_that_named_them(db):
         put_lead_list(db, LeadList(partner.author, DeviceId(partner.device.public), NOW, authors))
 
     name(first, second)
-    quota.note_cuts(db, [first, second], left_out=[first, second])
-    assert quota.liftable(db) == []
+    quota.record_cuts(db, [first, second], left_out=[first, second])
+    assert quota.liftable_authors(db) == []
     name(second)
-    assert quota.liftable(db) == [first]
+    assert quota.liftable_authors(db) == [first]

@@ -12,8 +12,8 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import link_key
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import backlinks, get
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.lookup import backlinks, get_record
+from pknd.storage.store.records.versions import set_near_authors
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 
@@ -37,11 +37,11 @@ def test_a_link_cannot_be_captured(tmp_path: Path, target: bytes) -> None:
             for one in records:
                 ingest(db, one, now=NOW)
 
-        set_near(db, [ANNA.author, BRUNO.author])
+        set_near_authors(db, [ANNA.author, BRUNO.author])
         take(ANNA.device_record(), BRUNO.device_record(), page, *rivals)
-        assert all(get(db, one.id) for one in rivals)
+        assert all(get_record(db, one.id) for one in rivals)
         assert linked_ids(db, page) == ()
-        assert [backlinks(db, one.item_id, most=9) for one in rivals] == [[], []]
+        assert [backlinks(db, one.item_id, limit=9) for one in rivals] == [[], []]
         take(NETS, edit)
         assert linked_ids(db, page) == (NETS.id,)
-        assert [one.record.id for one in backlinks(db, NETS.id, most=9)] == [edit.id]
+        assert [one.record.id for one in backlinks(db, NETS.id, limit=9)] == [edit.id]

@@ -23,17 +23,17 @@ from pknd.base.advice import in_words
 from pknd.storage.store.engine.backups import (
     BACKUP_INTERVAL_MS,
     KEPT_BACKUPS,
-    backups,
-    good_backups,
+    intact_backups,
+    list_backups,
     make_backup,
 )
-from pknd.storage.store.engine.database import SCHEMA_VERSION, open_database, was_closed_in_order
+from pknd.storage.store.engine.database import SCHEMA_VERSION, open_database, was_closed_cleanly
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import (
+    ForeignDatabase,
     HomeInUse,
-    OtherDatabase,
     SqliteTooOld,
     StoreDamaged,
     StoreTooNew,
@@ -42,7 +42,7 @@ from pknd.storage.store.errors import (
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts, get
+from pknd.storage.store.records.lookup import get_record, store_counts
 from pknd.storage.store.store import Store
 from tests.support.homes import filled_home, garbage
 from tests.support.indexing import add_terms
@@ -53,7 +53,7 @@ from tests.support.people import NOW, Person
 async def old_home(tmp_path: Path, anna: Person) -> Path:
     """A home that this program wrote, without backups."""
     await filled_home(tmp_path, anna)
-    for backup in backups(tmp_path):
+    for backup in list_backups(tmp_path):
         backup.unlink()
     return tmp_path
 
@@ -137,7 +137,7 @@ async def test_after_a_crash_the_log_is_part_of_what_is_left_untouched(tmp_path:
         Store.open(spoilt)
     assert contents(spoilt) == before
     again = Store.open(crashed)
-    assert (await again.read(counts)).items == 61
+    assert (await again.read(store_counts)).items == 61
     await again.close()
 
 
@@ -149,7 +149,7 @@ async def test_damage_found_later_is_named_as_such(tmp_path: Path, anna: Person)
     with pytest.raises(StoreDamaged):
         for number in range(200):
             cid = anna.note(f"Note {number}", excerpt="x" * 500, time=NOW + number).id
-            await store.read(lambda db, cid=cid: get(db, cid))  # type: ignore[misc]
+            await store.read(lambda db, cid=cid: get_record(db, cid))  # type: ignore[misc]
     await store.close()
 
 
@@ -158,7 +158,7 @@ async def test_the_database_of_another_program_is_left_alone(tmp_path: Path) -> 
         db.execute("PRAGMA application_id = 12345")
         db.execute("CREATE TABLE photo (name TEXT)")
     before = contents(tmp_path)
-    with pytest.raises(OtherDatabase, match="another program"):
+    with pytest.raises(ForeignDatabase, match="another program"):
         Store.open(tmp_path)
     assert contents(tmp_path) == before
 
@@ -200,7 +200,7 @@ def tables(path: Path) -> set[str]:
 @pytest.mark.usefixtures("later")
 async def test_a_migration_makes_a_backup_of_what_was(old_home: Path) -> None:
     await Store.open(old_home).close()
-    [backup] = backups(old_home)
+    [backup] = list_backups(old_home)
     assert "record" in tables(backup) and "more" not in tables(backup)
 
 
@@ -219,11 +219,11 @@ async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes
             Store.open(old_home)
     later[-1].write_text("CREATE TABLE last (x);")
     store = Store.open(old_home)
-    assert (await store.read(counts)).items == 60
+    assert (await store.read(store_counts)).items == 60
     await store.close()
     assert {"more", "last"} <= tables(store.path)
     # The state before the update, which the older program can go back to.
-    [backup] = backups(old_home)
+    [backup] = list_backups(old_home)
     assert "more" not in tables(backup)
     assert pragma(backup, "user_version") == SCHEMA_VERSION
 
@@ -234,10 +234,10 @@ async def test_backups_are_made_once_a_day_and_two_are_kept(store: Store, anna: 
     for now in times:
         for _ in range(2):
             await store.maintain(now=now)
-            for path in backups(store.home):  # as if made at that time
+            for path in list_backups(store.home):  # as if made at that time
                 if path.stat().st_mtime * 1000 > now:
                     os.utime(path, (now / 1000, now / 1000))
-    made = backups(store.home)
+    made = list_backups(store.home)
     assert 1 <= len(made) <= KEPT_BACKUPS
     with contextlib.closing(sqlite3.connect(made[0])) as copy:
         assert copy.execute("SELECT count(*) FROM record").fetchone() == (1,)
@@ -252,7 +252,7 @@ async def test_a_backup_of_a_clock_that_was_wrong_is_not_the_newest_for_ever(
     day = 24 * 3_600_000
     with contextlib.closing(open_reader(store.path)) as source:
         made = [make_backup(source, store.home, now=NOW + days * day) for days in (5_000, 0, 1)]
-    assert backups(store.home) == [made[2], made[1]]
+    assert list_backups(store.home) == [made[2], made[1]]
 
 
 async def test_a_backup_that_fails_leaves_the_one_before(store: Store, anna: Person) -> None:
@@ -262,7 +262,7 @@ async def test_a_backup_that_fails_leaves_the_one_before(store: Store, anna: Per
     closed.close()
     with pytest.raises(sqlite3.Error):
         make_backup(closed, store.home, now=NOW)
-    assert backups(store.home) == [before]
+    assert list_backups(store.home) == [before]
     assert list(before.parent.iterdir()) == [before]
 
 
@@ -284,8 +284,8 @@ async def test_a_store_closes_in_order_after_backups_that_began_at_once_and_lost
     )
     await store.back_up()
     await store.close()
-    assert was_closed_in_order(store.path)
-    assert list(good_backups(store.home)) == backups(store.home) != []
+    assert was_closed_cleanly(store.path)
+    assert list(intact_backups(store.home)) == list_backups(store.home) != []
 
 
 @pytest.mark.slow
@@ -358,7 +358,8 @@ def test_what_was_found_by_a_sketch_that_no_text_could_show_is_so_no_longer(
     db = open_database(tmp_path / "pkn.db")
     reader = IndexReader(db)
     found = [
-        reader.frequency(analyse(word, "en"), public_only=True) for word in ("turbulence", "watch", "butter")
+        reader.document_frequency(analyse(word, "en"), public_only=True)
+        for word in ("turbulence", "watch", "butter")
     ]
     assert found == [0, 5, 1]
     db.close()

@@ -68,7 +68,9 @@ def test_a_circle_has_one_current_epoch(db: sqlite3.Connection, anna: Person) ->
 
 def meet(db: sqlite3.Connection, device: bytes, person: Person, now: int, address: str | None = None) -> None:
     device_id = DeviceId(device.ljust(32, b"\0"))
-    peers.met(db, device_id, person.author, address=address, found="mdns", version="1", now=now)
+    peers.record_connection(
+        db, device_id, person.author, address=address, found_via="mdns", version="1", now=now
+    )
 
 
 def test_a_peer_is_remembered_with_the_latest_working_address_first(
@@ -77,19 +79,21 @@ def test_a_peer_is_remembered_with_the_latest_working_address_first(
     for number in range(peers.MAX_ADDRESSES + 3):
         meet(db, b"d", anna, NOW + number, f"127.0.0.1:{number}")
     meet(db, b"d", anna, NOW + 99, "127.0.0.1:5")
-    peers.left(db, DeviceId(b"d".ljust(32, b"\0")), now=NOW + 100, rtt_ms=1.5, bytes_in=10, bytes_out=20)
+    peers.record_disconnection(
+        db, DeviceId(b"d".ljust(32, b"\0")), now=NOW + 100, rtt_ms=1.5, bytes_in=10, bytes_out=20
+    )
     assert fault(db, b"d", anna, NOW) == NOW + 500
     [peer] = peers.peers(db)
     assert peer.addresses[:2] == ("127.0.0.1:5", f"127.0.0.1:{peers.MAX_ADDRESSES + 2}")
     assert len(peer.addresses) == peers.MAX_ADDRESSES
     assert (peer.last_seen, peer.rtt_ms, peer.bytes_in, peer.bytes_out) == (NOW + 100, 1.5, 10, 20)
-    assert (peer.violations, peer.refused_until, peer.found) == (1, NOW + 500, "mdns")
+    assert (peer.violations, peer.refused_until, peer.found_via) == (1, NOW + 500, "mdns")
 
 
 def fault(db: sqlite3.Connection, device: bytes, person: Person, now: int) -> int:
     device_id = DeviceId(device.ljust(32, b"\0"))
-    return peers.violated(
-        db, device_id, person.author, now=now, refusal_ms=lambda n: 500 * n, forgiven_after_ms=10_000
+    return peers.record_violation(
+        db, device_id, person.author, now=now, ban_duration_ms=lambda n: 500 * n, forgiven_after_ms=10_000
     )
 
 

@@ -10,10 +10,10 @@ import pytest
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item, Unknown
-from pknd.storage.store.records.departures import apply_departure, apply_return
-from pknd.storage.store.records.folder_settings import setting_of
+from pknd.storage.store.records.departures import apply_departure, reinstate_writer
+from pknd.storage.store.records.folder_settings import folder_setting_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.trees import TreeReader
 from tests.support.empty_store import new_database
@@ -40,7 +40,7 @@ def db(tmp_path):
 def tree_with(db, records):
     for record in records:
         ingest(db, record, now=NOW + YEAR)
-    return TreeReader(db, Filter(now=NOW + YEAR), ANNA.author)
+    return TreeReader(db, ItemFilter(now=NOW + YEAR), ANNA.author)
 
 
 @pytest.mark.slow
@@ -50,7 +50,9 @@ def test_a_move_outlasts_concurrent_edits_older_programs_and_wrong_clocks(db):
         moved = version("/people", NOW, first)
         records = [first, moved, version("/hr", NOW + 2, first), version(None, NOW + 1, first, moved)]
         foreign = version("/spam", NOW + 3, first, by=STRANGER)
-        assert tree_with(db, [foreign, *(records[at] for at in order)]).counts("/") == {"/people": number + 1}
+        assert tree_with(db, [foreign, *(records[at] for at in order)]).item_counts("/") == {
+            "/people": number + 1
+        }
 
 
 def test_odd_paths_of_peers_count_as_absent(db):
@@ -69,14 +71,14 @@ def test_odd_paths_of_peers_count_as_absent(db):
         7,
     ]
     records = [ANNA.record("note", Item(title="Odd"), extra={"path": path}) for path in odd]
-    assert tree_with(db, [decode_record(one.block) for one in records]).counts("/") == {"/": len(odd)}
+    assert tree_with(db, [decode_record(one.block) for one in records]).item_counts("/") == {"/": len(odd)}
 
 
 def test_subfolders_are_all_listed_as_people_sort_them(db):
     names = ["!", "2 x", "10 x", "a", "a b", "a-b", "a0", "Äpfel", "B", "日本"]
     tree = tree_with(db, [version(f"/é/{name}{end}", NOW) for name in names for end in ("", "/below")])
-    assert tree.subfolders("/é") == names
-    assert tree.subfolders("/") == ["é"]
+    assert tree.subfolder_names("/é") == names
+    assert tree.subfolder_names("/") == ["é"]
 
 
 def test_a_folder_has_the_newest_settings_that_count(db):
@@ -87,7 +89,7 @@ def test_a_folder_has_the_newest_settings_that_count(db):
         return ingest(db, by.sealed(inner, epoch), inner=inner, now=NOW).rowid
 
     def settings(tree=circle):
-        return setting_of(db, tree, "/hr")[::2]
+        return folder_setting_of(db, tree, "/hr")[::2]
 
     newest = put(STRANGER, NOW + 2, title="Spam", rank="a0")
     put(ANNA, NOW + 1, title="People", rank="i")
@@ -99,7 +101,7 @@ def test_a_folder_has_the_newest_settings_that_count(db):
     db.execute("DROP TABLE folder_setting")
     repeat_migration(db, 35)
     assert settings() == ("People", "i")
-    apply_return(db, circle, STRANGER.author)
+    reinstate_writer(db, circle, STRANGER.author)
     assert settings() == ("Spam", "i")
     remove_records(db, [newest])
     assert settings() == ("People", "i")

@@ -21,8 +21,8 @@ def test_only_idle_connections_are_closed(tmp_path: Path) -> None:
             assert db.execute("SELECT 1").fetchone() == (1,)
             return db
 
-        first = readers.read_now(read)
+        first = readers.read_blocking(read)
         readers.release_memory()
         with pytest.raises(sqlite3.ProgrammingError, match="closed"):
             first.execute("SELECT 1")
-        assert readers.read_now(read) is not first
+        assert readers.read_blocking(read) is not first

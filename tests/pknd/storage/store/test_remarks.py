@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.model import Body, Comment, Rating, Record, Retraction, Share, Tagging
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter, get, listed, tag_counts
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import ItemFilter, get_record, list_items, tag_counts
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.versions import set_near_authors
 from pknd.storage.store.social.people import set_opinion
 from tests.support.empty_store import new_database
 from tests.support.homes import undo_migration
@@ -40,9 +40,9 @@ def state_of(db: sqlite3.Connection) -> State:
         "shares": [held.record.id for held in said.shares],
         "taggings": [held.record.id for held in said.taggings],
         "ratings": sorted(said.ratings),
-        "rated": said.rated,
+        "rated": said.rating_totals,
         "tags": tag_counts(db, None, limit=99),
-        "found": {tag: len(listed(db, Filter((tag,), now=NOW), limit=9)) for tag in "abc"},
+        "found": {tag: len(list_items(db, ItemFilter((tag,), now=NOW), limit=9)) for tag in "abc"},
     }
 
 
@@ -115,7 +115,7 @@ def histories(draw: st.DrawFn) -> list[Record]:
 
 
 def trust_near(db: sqlite3.Connection) -> None:
-    set_near(db, NEAR)
+    set_near_authors(db, NEAR)
     for author in NEAR:
         set_opinion(db, author, "trusted", None, NOW)
 
@@ -168,8 +168,8 @@ def test_a_sealed_remark_that_was_taken_back_is_not_let_in(db: sqlite3.Connectio
     back = ANNA.record("retraction", Retraction(), item=remark.id, audience="trusted")
     ingest(db, ANNA.sealed(back, epoch, 1), now=NOW, inner=back)
     outer = ANNA.sealed(remark, epoch, 2)
-    assert ingest(db, outer, now=NOW, inner=remark).status is Status.RETRACTED
-    assert get(db, outer.id) is None and get(db, remark.id) is None
+    assert ingest(db, outer, now=NOW, inner=remark).status is IngestStatus.RETRACTED
+    assert get_record(db, outer.id) is None and get_record(db, remark.id) is None
 
 
 @pytest.mark.slow
@@ -191,5 +191,5 @@ def test_a_home_of_an_earlier_program_learns_what_its_remarks_say(tmp_path: Path
     with closing(open_database(tmp_path / "pkn.db")) as db:
         said = remarks_on(db, ITEM.id, now=NOW)
         assert said.ratings == ((BRUNO.author, 4),) and said.comments == ()
-        assert get(db, comment.id) is None
+        assert get_record(db, comment.id) is None
         assert tag_counts(db, None, limit=9) == [("moon", 1), ("sea", 1)]

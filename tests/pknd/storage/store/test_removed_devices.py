@@ -21,10 +21,10 @@ from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Comment, Grant, Profile, Rating, Record, Retraction, Vouch
 from pkn_protocol.records.rosters import named_circles, seal_roster
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.versions import set_near_authors
 from pknd.storage.store.records.void_records import resume_removals
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, devices_of
@@ -39,21 +39,21 @@ EPOCH = EpochKey(bytes(32))
 VECTORS = json.loads((Path(__file__).parents[3] / "vectors" / "removal.json").read_text())
 
 
-def written(random: Random, person: Person, seen: Sequence[Record], time: int) -> Arrival:
+def written(random: Random, person: Person, seen: Sequence[Record], time: int) -> IncomingRecord:
     """Any record that builds on those seen."""
     items = [one for one in seen if one.is_item]
     kind = random.choice(["page", "version", "comment", "rating", "retraction", "vouch", "profile", "grant"])
     earlier = [one for one in seen if one.kind == kind and one.author == person.author]
     fields: dict[str, Any] = {"time": time, "replaces": tuple(one.id for one in earlier[-1:])}
     if kind == "vouch":
-        return Arrival(person.record(kind, Vouch(CHIARA.author, random.random() < 0.5), **fields))
+        return IncomingRecord(person.record(kind, Vouch(CHIARA.author, random.random() < 0.5), **fields))
     if kind == "profile":
-        return Arrival(person.record(kind, Profile(str(time)), **fields))
+        return IncomingRecord(person.record(kind, Profile(str(time)), **fields))
     if kind == "grant":
         members = {one.author: 0 for one in (BRUNO, CHIARA) if random.random() < 0.5}
         roster = seal_roster("garden", 0, members, owner=person.author, epoch=EPOCH, nonce=bytes(24))
         grant = Grant(EPOCH.tag, EPOCH.epoch_id, (bytes(80),))
-        return Arrival(person.record(kind, grant, extra={"roster": roster}, **fields))
+        return IncomingRecord(person.record(kind, grant, extra={"roster": roster}, **fields))
     if kind == "page" or not items:
         record = person.note(
             f"Page {time}", kind="page", time=time, audience=random.choice([None, "trusted"])
@@ -71,17 +71,21 @@ def written(random: Random, person: Person, seen: Sequence[Record], time: int) -
         else:
             body = Comment(target.id, str(time)) if kind == "comment" else Rating(target.id, 1 + time % 5)
             record = person.record(kind, body, **fields)
-    return Arrival(record) if record.audience is None else Arrival(person.sealed(record, EPOCH), record)
+    return (
+        IncomingRecord(record)
+        if record.audience is None
+        else IncomingRecord(person.sealed(record, EPOCH), record)
+    )
 
 
-def state_after(empty: sqlite3.Connection, *rounds: Sequence[Arrival]) -> list[object]:
+def state_after(empty: sqlite3.Connection, *rounds: Sequence[IncomingRecord]) -> list[object]:
     with closing(sqlite3.connect(":memory:")) as db:
         empty.backup(db)
         db.execute("PRAGMA foreign_keys = ON")
         db.execute("BEGIN")
         for person in (LAPTOP, DESK, BRUNO):
             person.join(db)
-        set_near(db, {LAPTOP.author, BRUNO.author})
+        set_near_authors(db, {LAPTOP.author, BRUNO.author})
         add_epoch(db, EPOCH, LAPTOP.author, "trusted", now=NOW, current=True)
         for arrivals in rounds:
             ingest_many(db, arrivals, now=NOW)
@@ -114,19 +118,19 @@ def empty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connecti
 def test_any_order_ends_as_if_the_thief_had_never_written(empty: sqlite3.Connection, seed: int) -> None:
     random = Random(seed)
     times = random.sample(range(NOW - 10**6, NOW), 40)
-    honest: list[Arrival] = []
-    forged: list[Arrival] = []
+    honest: list[IncomingRecord] = []
+    forged: list[IncomingRecord] = []
     for time in times[:20]:
         honest.append(
-            written(random, random.choice([LAPTOP, DESK, BRUNO]), [one.cited for one in honest], time)
+            written(random, random.choice([LAPTOP, DESK, BRUNO]), [one.cited_record for one in honest], time)
         )
     for time in times[20:]:
-        forged.append(written(random, LAPTOP, [one.cited for one in honest + forged], time))
+        forged.append(written(random, LAPTOP, [one.cited_record for one in honest + forged], time))
     own = [one for one in honest if one.record.author == LAPTOP.author]
-    forged += [Arrival(LAPTOP.sealed(one.inner, EPOCH, 1), one.inner) for one in own if one.inner]
+    forged += [IncomingRecord(LAPTOP.sealed(one.inner, EPOCH, 1), one.inner) for one in own if one.inner]
     remaining = [one.record.id for one in own if one.record.by == STOLEN]
     removals = [
-        Arrival(part)
+        IncomingRecord(part)
         for half in (0, 1)
         for part in removal_records(LAPTOP.key, STOLEN, remaining[half::2], time=NOW + half, ids_per_part=2)
     ]
@@ -141,14 +145,14 @@ def test_any_order_ends_as_if_the_thief_had_never_written(empty: sqlite3.Connect
 @pytest.mark.parametrize("case", VECTORS["cases"], ids=lambda case: case["name"])
 def test_the_vectors_hold(db: sqlite3.Connection, case: dict[str, Any]) -> None:
     for block in (*case["retractions"], VECTORS["device"]):
-        assert ingest(db, decode_record(bytes.fromhex(block)), now=NOW).status is Status.ADDED
-    others = {"refused": Status.REFUSED, "waiting": Status.UNKNOWN_DEVICE}[case["others"]]
+        assert ingest(db, decode_record(bytes.fromhex(block)), now=NOW).status is IngestStatus.ADDED
+    others = {"refused": IngestStatus.REFUSED, "waiting": IngestStatus.UNKNOWN_DEVICE}[case["others"]]
     for name, block in VECTORS["records"].items():
         record = decode_record(bytes.fromhex(block))
         epoch = EpochKey(bytes.fromhex(VECTORS["epoch_key"]))
         inner = open_sealed(record, epoch) if record.kind == "sealed" else None
         status = ingest(db, record, inner=inner, now=NOW).status
-        assert status is (Status.ADDED if name in case["valid"] else others), name
+        assert status is (IngestStatus.ADDED if name in case["valid"] else others), name
 
 
 def test_nothing_is_deleted_before_the_last_part_of_a_long_list(db: sqlite3.Connection) -> None:
@@ -156,11 +160,11 @@ def test_nothing_is_deleted_before_the_last_part_of_a_long_list(db: sqlite3.Conn
     others = [dag_cbor_cid(b"%d" % number) for number in range(3 * IDS_PER_PART)]
     *parts, last = removal_records(LAPTOP.key, STOLEN, [kept.id, *others], time=NOW)
     for record in (LAPTOP.device_record(), kept, forged, *parts):
-        assert not ingest(db, record, now=NOW).removed
+        assert not ingest(db, record, now=NOW).removed_count
     assert devices_of(db, LAPTOP.author) == []
     ingest(db, last, now=NOW)
-    assert get(db, kept.id) is not None
-    assert get(db, forged.id) is None
+    assert get_record(db, kept.id) is not None
+    assert get_record(db, forged.id) is None
 
 
 def test_a_removal_that_an_earlier_program_kept_takes_effect_at_the_start(db: sqlite3.Connection) -> None:
@@ -168,6 +172,6 @@ def test_a_removal_that_an_earlier_program_kept_takes_effect_at_the_start(db: sq
     for record in (LAPTOP.device_record(), *removal_records(LAPTOP.key, STOLEN, [], time=NOW)):
         ingest(db, record, now=NOW)
     db.execute("DELETE FROM device_retraction")
-    assert ingest(db, forged, now=NOW).status is Status.ADDED
+    assert ingest(db, forged, now=NOW).status is IngestStatus.ADDED
     resume_removals(db, DeviceId(BRUNO.device.public))
-    assert get(db, forged.id) is None
+    assert get_record(db, forged.id) is None

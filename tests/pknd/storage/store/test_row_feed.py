@@ -14,11 +14,11 @@ from pkn_protocol.reconciliation.rows import RowSum
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.sync.facts import RowName
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.floors import Floor, raise_author_floor
 from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removal import remove_expired
-from pknd.storage.store.records.row_feed import RowNews
+from pknd.storage.store.records.row_feed import CommittedRowChanges
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 
@@ -43,7 +43,7 @@ class Follower:
         self.version = 0
         store.rows.watch(self.hear, lambda: comparison_instant(NOW))
 
-    def hear(self, news: RowNews) -> None:
+    def hear(self, news: CommittedRowChanges) -> None:
         assert news.version == self.version + 1
         self.version = news.version
         for change in news.rows:
@@ -80,7 +80,9 @@ async def test_news_tell_all_that_happens_to_rows(store: Store, seed: int) -> No
             acts.append(lambda db, r=taken_back: ingest(db, r, now=NOW))  # type: ignore[misc]
         if number == 40:
             acts.append(
-                lambda db: forget_below(db, people[0].author, Floor(NOW - 60 * 24 * HOUR, records[0][1].id))
+                lambda db: raise_author_floor(
+                    db, people[0].author, Floor(NOW - 60 * 24 * HOUR, records[0][1].id)
+                )
             )
         if number == 50:
             acts.append(lambda db: remove_expired(db, now=NOW, limit=500))
@@ -134,7 +136,7 @@ async def test_snapshots_during_writes_know_exactly_what_they_contain(store: Sto
     follower = Follower(store)
     hear = follower.hear
 
-    def noted(news: RowNews) -> None:
+    def noted(news: CommittedRowChanges) -> None:
         hear(news)
         history[news.version] = dict(follower.rows)
 

@@ -11,11 +11,11 @@ import pytest
 
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest
-from pknd.storage.backup.create import _snapshot
+from pknd.storage.backup.create import _snapshot_database
 from pknd.storage.home import open_home
-from pknd.storage.store.engine.corruption import problem_of
-from pknd.storage.store.index.index import forgotten
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.engine.corruption import check_integrity
+from pknd.storage.store.index.index import removed_documents
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.disk import files_with
@@ -73,9 +73,9 @@ async def delete_slowly(store: Store, person: Person, clock: list[float], second
     """Let a first pass take some seconds, and leave the traces of a second deletion."""
     notes = [person.note(f"Note {number}", time=NOW + number) for number in range(120)]
     await store.write(person.join)
-    await store.write(partial(ingest_many, arrivals=list(map(Arrival, notes)), now=NOW))
+    await store.write(partial(ingest_many, arrivals=list(map(IncomingRecord, notes)), now=NOW))
     await store.write(lambda db: ingest(db, person.retraction(notes[0].id), now=NOW))
-    await store._writer.write(lambda _: store._eraser.step(), alone=True)
+    await store._writer.write(lambda _: store._eraser.step(), outside_transaction=True)
     clock[0] += seconds
     assert await store.erase_traces()
 
@@ -102,14 +102,14 @@ async def test_passes_take_a_hundredth_of_the_time_and_backups_meanwhile_are_cle
         clock[0] = wait - 1
         await store.maintain(now=NOW)
         await settle()
-        assert await store.read(forgotten), "one removed document causes no purge"
+        assert await store.read(removed_documents), "one removed document causes no purge"
         assert files_with(home.folder, WORD)
         backup = await store.back_up()
         assert WORD not in backup.read_bytes()
         with closing(sqlite3.connect(backup)) as db:
-            assert (forgotten(db), problem_of(db)) == (set(), None)
-        with _snapshot(home, lambda *_: None) as (db, file):
-            assert not forgotten(db)
+            assert (removed_documents(db), check_integrity(db)) == (set(), None)
+        with _snapshot_database(home, lambda *_: None) as (db, file):
+            assert not removed_documents(db)
             assert WORD not in file.read()
         clock[0] = wait
         await settle()

@@ -8,12 +8,12 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES
 from pknd.storage.store.engine.backups import KEPT_BACKUPS
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, APPLICATION_ID
 from pknd.storage.store.engine.migration import MIGRATIONS, migrate
 from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
-from pknd.storage.store.store import AT_ONCE_BYTES
+from pknd.storage.store.store import MAX_AWAITED_ERASURE_BYTES
 
 CHAPTER = Path(__file__).resolve().parents[4] / "docs" / "spec" / "disk.md"
 
@@ -40,9 +40,9 @@ def test_migrations_are_numbered_sql_files_that_ask_for_known_recomputations() -
 def test_the_chapter_on_disk_states_the_figures_of_the_code() -> None:
     text = " ".join(CHAPTER.read_text(encoding="utf-8").split())
     assert f"0x{APPLICATION_ID:X}" in text
-    assert f"more than {IN_ROW_BYTES // 1024} KiB" in text
+    assert f"more than {MAX_IN_ROW_BYTES // 1024} KiB" in text
     assert f"up to {ALWAYS_CHECKED_BYTES // 2**20} MiB is checked" in text
-    assert f"does not wait for a database of more than {AT_ONCE_BYTES // 2**20} MiB" in text
+    assert f"does not wait for a database of more than {MAX_AWAITED_ERASURE_BYTES // 2**20} MiB" in text
     assert KEPT_BACKUPS == 2 and "the latest two are kept" in text
 
 

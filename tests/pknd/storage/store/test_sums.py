@@ -18,13 +18,13 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Profile, Record
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.records.floors import Floor, floor_of, forget_below
+from pknd.storage.store.records.floors import Floor, floor_of, raise_author_floor
 from pknd.storage.store.records.forgetting import forget_blocked
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retract import retraction_of
-from pknd.storage.store.records.sums import PeriodRow, ids_of_row, sums_at
+from pknd.storage.store.records.sums import PeriodRow, ids_in_period, sums_at
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 
@@ -61,14 +61,14 @@ class SumsMachine(RuleBasedStateMachine):
             person.join(self.db)
             self.wire[person.device_record().id] = person.device_record()
 
-    def take(self, record: Record, inner: Record | None = None) -> Status:
+    def take(self, record: Record, inner: Record | None = None) -> IngestStatus:
         status = ingest(self.db, record, now=NOW, inner=inner).status
-        if status in (Status.ADDED, Status.KNOWN):
+        if status in (IngestStatus.ADDED, IngestStatus.KNOWN):
             self.wire[record.id] = record
         return status
 
     def forget_what_is_gone(self) -> None:
-        self.wire = {cid: record for cid, record in self.wire.items() if get(self.db, cid) is not None}
+        self.wire = {cid: record for cid, record in self.wire.items() if get_record(self.db, cid) is not None}
 
     @rule(
         person=st.sampled_from(PEOPLE),
@@ -88,13 +88,15 @@ class SumsMachine(RuleBasedStateMachine):
     @rule(person=st.sampled_from(PEOPLE), time=MOMENTS)
     def describe_oneself(self, person: Person, time: int) -> None:
         self.number += 1
-        assert self.take(person.record("profile", Profile(f"P{self.number}"), time=time)) is Status.ADDED
+        assert (
+            self.take(person.record("profile", Profile(f"P{self.number}"), time=time)) is IngestStatus.ADDED
+        )
 
     @rule(data=st.data())
     def come_again(self, data: st.DataObject) -> None:
         assert self.take(data.draw(st.sampled_from(sorted(self.wire.values(), key=lambda r: r.id)))) in (
-            Status.KNOWN,
-            Status.REFUSED,
+            IngestStatus.KNOWN,
+            IngestStatus.REFUSED,
         )
 
     @rule(data=st.data())
@@ -105,13 +107,13 @@ class SumsMachine(RuleBasedStateMachine):
             person = next(person for person in PEOPLE if person.author == item.author)
             retraction = person.retraction(item.id)
             self.take(retraction)
-            assert get(self.db, item.id) is None
+            assert get_record(self.db, item.id) is None
             assert retraction_of(self.db, item.id) == retraction.id
             self.forget_what_is_gone()
 
     @rule(person=st.sampled_from(PEOPLE), time=MOMENTS)
     def make_room(self, person: Person, time: int) -> None:
-        forget_below(self.db, person.author, Floor(time, Cid(b"\x01\x71\x12\x20" + bytes(32))))
+        raise_author_floor(self.db, person.author, Floor(time, Cid(b"\x01\x71\x12\x20" + bytes(32))))
         self.forget_what_is_gone()
 
     @rule(person=st.sampled_from(PEOPLE))
@@ -162,7 +164,7 @@ class SumsMachine(RuleBasedStateMachine):
         assert found == {row: sum_of([r.id for r in records]) for row, records in expected.items()}
         for row, records in expected.items():
             newest_first = sorted(records, key=lambda r: (r.time, r.id), reverse=True)
-            assert ids_of_row(self.db, row, at=at, floor=floor) == [r.id for r in newest_first]
+            assert ids_in_period(self.db, row, at=at, floor=floor) == [r.id for r in newest_first]
 
 
 SumsMachine.TestCase.settings = settings(max_examples=25, stateful_step_count=25, deadline=None)

@@ -14,7 +14,7 @@ from pkn_protocol.control.status import UPGRADE_FILE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.salvage import salvage
-from pknd.storage.store.records.versions import mark_stale, refresh_stale
+from pknd.storage.store.records.versions import mark_stale, refresh_stale_items
 from tests.support.empty_store import new_database
 from tests.support.homes import kill_in_migration, unpack
 
@@ -63,7 +63,7 @@ def test_an_upgraded_home_equals_a_fresh_one_with_its_records(tmp_path: Path, sc
             for drop, item in upgraded.execute("SELECT id, item FROM record WHERE kind = 'drop' AND shown"):
                 fresh.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop,))
                 mark_stale(fresh, item)
-            refresh_stale(fresh)
+            refresh_stale_items(fresh)
             assert schema_of(upgraded) == schema_of(fresh)
             for table in DERIVED:
                 assert rows_of(upgraded, table) == rows_of(fresh, table), table

@@ -10,7 +10,7 @@ import pytest
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Record
 from pknd.storage.store.records import lookup
-from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.states import state_of
 from tests.protocol.pages.members import CIRCLE, payload_of
 from tests.support.people import NOW, Person
@@ -40,10 +40,10 @@ def test_batches_with_gaps_and_comments_read_the_history_once_each(
     if order == "in stretches":
         # The first version meets later ones, with a gap between them.
         parts = [versions[100:], versions[:50], versions[50:100] + comments]
-    before = lookup.decoded.cache_info()
+    before = lookup.decode_stored.cache_info()
     for part in parts:
         batch = sorted(part, key=lambda one: one.time)
-        ingest_many(db, [Arrival(anna.sealed(one, EPOCH), one) for one in batch], now=NOW)
-    after = lookup.decoded.cache_info()
+        ingest_many(db, [IncomingRecord(anna.sealed(one, EPOCH), one) for one in batch], now=NOW)
+    after = lookup.decode_stored.cache_info()
     assert state_of(db, versions[0].id).heads == (versions[-1].id,)
     assert after.hits + after.misses - before.hits - before.misses <= (1 + batches) * len(versions)

@@ -12,7 +12,7 @@ from pknd.storage.repair import check, repair
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.records.lookup import store_counts
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -53,7 +53,7 @@ def commits(home: Path) -> list[int]:
 def notes(home: Path) -> int:
     db = open_database(home / "pkn.db")
     try:
-        return counts(db).items
+        return store_counts(db).items
     finally:
         db.close()
 

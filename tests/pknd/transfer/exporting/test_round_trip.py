@@ -20,9 +20,9 @@ import pkn_client
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.syntax.links import found_links
-from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Filter, listed, versions
+from pknd.storage.store.records.lookup import ItemFilter, list_items, stored_versions
 from pknd.transfer.exporting.file_names import NAME_BYTES
 from tests.support.authoring import PAGE, keep
 from tests.support.folders import write
@@ -114,14 +114,14 @@ async def everything(one: Inside) -> Counter[tuple[object, ...]]:
 
     def read(db: Any) -> Counter[tuple[object, ...]]:
         found: Counter[tuple[object, ...]] = Counter()
-        for held in listed(db, Filter(now=one.now()), limit=1000):
+        for held in list_items(db, ItemFilter(now=one.now()), limit=1000):
             item = held.record.body
             assert isinstance(item, Item)
-            data = b"" if item.payload is None else read_whole(db, store.files, item.payload)
+            data = b"" if item.payload is None else read_payload(db, store.files, item.payload)
             text: object = data
             if item.payload is not None and item.payload.type == "text/markdown":
                 text = without_targets(data.decode())
-            linked = [versions(db, cid)[0].record.body for cid in linked_ids(db, held.record)]
+            linked = [stored_versions(db, cid)[0].record.body for cid in linked_ids(db, held.record)]
             titles = tuple(sorted(other.title for other in linked if isinstance(other, Item)))
             fields = (item.title, held.record.kind, held.record.audience, item.tags, item.lang, item.url)
             found[(*fields, text, titles)] += 1

@@ -19,7 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.faces.web.pages.players import with_time_links
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.sources.feeds import marked_entries, outlived_downloads
+from pknd.storage.store.sources.feeds import downloads_to_prolong, entries_to_keep
 from tests.support.authoring import hits, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -158,7 +158,7 @@ async def live_until(day: int, *people: Inside) -> None:
     for person in people:
         await keep_up(person, day)
     for person in people:
-        person.env.store.changes.tell(Topic.FEEDS)
+        person.env.store.changes.notify(Topic.FEEDS)
     await settle()
 
 
@@ -216,7 +216,7 @@ async def test_looking_for_kept_episodes_reads_no_other_entries(anna: Inside, si
     def count_steps(db: sqlite3.Connection) -> int:
         steps: list[None] = []
         db.set_progress_handler(lambda: steps.append(None), 1)
-        assert not marked_entries(db) and not outlived_downloads(db, b"", now=0)
+        assert not entries_to_keep(db) and not downloads_to_prolong(db, b"", now=0)
         db.set_progress_handler(None, 1)
         return len(steps)
 

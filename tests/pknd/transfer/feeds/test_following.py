@@ -137,7 +137,7 @@ async def test_entries_expire_unless_somebody_wants_them(
         await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         before = await entries_of(daemon)
         await daemon.library.remarks.tag(before["Entry 1"].item, TagRequest(add=("keep",)))
-        ann.env.store.changes.tell(Topic.FEEDS)
+        ann.env.store.changes.notify(Topic.FEEDS)
         await settle()
         assert (await seen(daemon, before["Entry 1"].item)).expires is None
         await keep_up(ann, 31)

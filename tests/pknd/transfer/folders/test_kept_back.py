@@ -154,12 +154,14 @@ async def test_the_memory_is_bounded(tmp_path, monkeypatch):
     notes = write(tmp_path / "notes", {".gitignore": "*.log\n"})
 
     def rows():
-        return ann.env.store.read_now(lambda db: db.execute("SELECT count(*) FROM kept_back").fetchone()[0])
+        return ann.env.store.read_blocking(
+            lambda db: db.execute("SELECT count(*) FROM kept_back").fetchone()[0]
+        )
 
     async with ann.running():
         for number in range(12):
             await imported(ann, write(notes, {"a.log": "line\n" * (number + 1)}))
-        assert rows() == kept_back.MAX_CONTENTS
+        assert rows() == kept_back.MAX_CONTENTS_PER_PATH
         await imported(ann, write(notes, {f"{number}.log": str(number) for number in range(20)}))
         assert rows() == 15
 

@@ -190,7 +190,7 @@ class Repository:
 async def received(friend: Inside) -> set[str]:
     """Collect the words of all versions that a friend has got."""
     await settle()
-    blocks = friend.env.store.read_now(lambda db: db.execute("SELECT block FROM record").fetchall())
+    blocks = friend.env.store.read_blocking(lambda db: db.execute("SELECT block FROM record").fetchall())
     return set(WORD.findall(b" ".join(block for (block,) in blocks).decode("latin-1")))
 
 

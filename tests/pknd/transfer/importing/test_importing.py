@@ -14,7 +14,7 @@ from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
 from pknd.social.trust.own_circles import TRUSTED
-from pknd.storage.store.records.lookup import Filter, StoredRecord, listed
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items
 from pknd.transfer.importing.batches import BATCH
 from tests.support.inside import Inside
 
@@ -58,7 +58,7 @@ async def test_many_batches_for_several_audiences(tmp_path: Path, notes: Path) -
         again = await import_folder(anna.folder, notes)
 
         def read(db: sqlite3.Connection) -> list[StoredRecord]:
-            return listed(db, Filter(now=anna.now()), limit=2 * FILES)
+            return list_items(db, ItemFilter(now=anna.now()), limit=2 * FILES)
 
         held = await anna.env.store.read(read)
     private = len(range(0, FILES, 50))

@@ -13,7 +13,12 @@ import pkn_client
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import Cid, cid_text
-from pknd.storage.store.sources.imports import KEPT, begin_import, last_import, note_imported
+from pknd.storage.store.sources.imports import (
+    MAX_REMEMBERED_IMPORTS,
+    add_imported_items,
+    begin_import,
+    last_import,
+)
 from tests.support.disk import files_with
 from tests.support.inside import Inside
 
@@ -35,18 +40,18 @@ async def test_the_last_import_has_its_new_items_and_no_others(tmp_path: Path) -
         for name in names:
             (folder / f"{name}.md").write_text(f"# {name}\n")
     async with ann.running() as daemon:
-        assert ann.env.store.read_now(last_import) is None
+        assert ann.env.store.read_blocking(last_import) is None
         await imported(ann, notes)
         (notes / "leek.md").write_text("# leek\n\nA new version.\n")
         await imported(ann, notes, more)
         ids = {one.title: one.id for one in (await daemon.library.items.list_items(ListFilter())).items}
         # An import that brings nothing new takes nobody's place.
         await imported(ann, notes, more)
-        last = ann.env.store.read_now(last_import)
+        last = ann.env.store.read_blocking(last_import)
         assert last is not None and last.paths == (notes, more)
         assert {cid_text(item) for item in last.items} == {ids["pear"], ids["plum"]}
         await daemon.library.items.retract(ids["pear"])
-        last = ann.env.store.read_now(last_import)
+        last = ann.env.store.read_blocking(last_import)
         assert last is not None and [cid_text(item) for item in last.items] == [ids["plum"]]
 
 
@@ -55,18 +60,22 @@ async def test_only_the_last_imports_are_remembered(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     odd = Path(os.fsdecode(b"/caf\xe9"))
     async with ann.running():
-        for number in range(KEPT + 5):
+        for number in range(MAX_REMEMBERED_IMPORTS + 5):
             run = await ann.env.store.write(partial(begin_import, began=number, paths=[odd]))
-            await ann.env.store.write(partial(note_imported, number=run, items=[Cid(b"x" * 36)]))
-        runs, items = ann.env.store.read_now(
+            await ann.env.store.write(partial(add_imported_items, number=run, items=[Cid(b"x" * 36)]))
+        runs, items = ann.env.store.read_blocking(
             lambda db: (
                 db.execute("SELECT count(*) FROM import_run").fetchone()[0],
                 db.execute("SELECT count(*) FROM import_item").fetchone()[0],
             )
         )
-        assert (runs, items) == (KEPT, KEPT)
-        last = ann.env.store.read_now(last_import)
-        assert last is not None and (last.began, last.paths, last.items) == (KEPT + 4, (odd,), ())
+        assert (runs, items) == (MAX_REMEMBERED_IMPORTS, MAX_REMEMBERED_IMPORTS)
+        last = ann.env.store.read_blocking(last_import)
+        assert last is not None and (last.began, last.paths, last.items) == (
+            MAX_REMEMBERED_IMPORTS + 4,
+            (odd,),
+            (),
+        )
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from pknd.library.links.file_names import FileNameIndex
 from pknd.library.publishing.analysis import TextAnalysis
 from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.sources.planning import AudienceRules
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import SourceFile
 from pknd.transfer.importing.relinking import parts
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
@@ -64,7 +64,7 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
         links = {}
         for summary in (await daemon.library.items.list_items(ListFilter())).items:
             cid = parse_cid(summary.id)
-            held = ann.env.store.read_now(partial(get, cid=cid))
+            held = ann.env.store.read_blocking(partial(get_record, cid=cid))
             assert held is not None and isinstance(held.record.body, Item)
             links[summary.title] = len(held.record.body.links)
         assert links == {"good": 1, "bad": 0, "later": 0}

@@ -26,7 +26,7 @@ from pknd.faces.web.common.trees import SIDEBAR_ROWS, Root, TreeView
 from pknd.faces.web.face import COOKIE, FACE, REVISION, SHOWN, STAMP, Face
 from pknd.faces.web.news.inbox import is_read
 from pknd.library.reading.collections import FolderListing
-from pknd.storage.store.records.trees import Child, Folder, Used
+from pknd.storage.store.records.trees import Child, Folder, ListsInUse
 
 _MARK = b"<!--sidebar-->"
 """Its place in base.html."""
@@ -196,7 +196,7 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
     first = [(Root(one.name), TOP) for one in teams[:1]]
     branch = list(levels) or (first if opened.branch is None else opened.branch)
     favourites: list[Shelved] = []
-    copies, used = None, Used()
+    copies, used = None, ListsInUse()
     try:
         if any(face.social.people.view.colleagues.values()):
             copies = await face.network.deliveries.stage_in_teams()

@@ -16,7 +16,7 @@ from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face, Near, field
 from pknd.library.reading.collections import Branch
-from pknd.storage.store.records.trees import Child, Entry, Folder
+from pknd.storage.store.records.trees import Child, Folder, FolderEntry
 
 SIDEBAR_ROWS = 50
 """Items and subfolders of one level beside a text. The folder's own view has all."""
@@ -80,7 +80,7 @@ class TreeView:
         """Name an item or a folder as a move does."""
         return child.path + "/" if isinstance(child, Folder) else cid_text(child.item)
 
-    def owner_of(self, entry: Entry) -> str:
+    def owner_of(self, entry: FolderEntry) -> str:
         return self._near.by_id(did_key(entry.owner), "somebody", claimed=False).name
 
 

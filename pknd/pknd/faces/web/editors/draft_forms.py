@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.differences import Place, places
 from pknd.library.drafts.service import DraftForm, RebasedDraft
-from pknd.storage.store.private_drafts import Base, Cause, PrivateDraft, base_text, read_base
+from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
 
 NEW = "new"
 """In an editor's address, the draft that leaves the stored ones alone."""
@@ -27,20 +27,20 @@ _FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
 _NAME = re.compile(r"\w{1,64}", re.ASCII)
 _STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
 _HAPPENED = {
-    Cause.LATE: "Words of this page were erased before your edit arrived, so it was not published.",
-    Cause.DROPPED: "Old versions were deleted while you wrote. Your changes are now on the current text.",
-    Cause.ERASED: "Words of this page were erased while you wrote. Your changes are on the remaining text.",
-    Cause.MOVED: "This page was moved while you wrote, and has other readers now.",
-    Cause.ORIGIN: "The page that you copied was moved or erased, or had words erased, while you wrote.",
-    Cause.CLEANED: "You have erased words in this draft.",
-    Cause.FILES: "You had added these files to a page that was then moved or erased.",
-    Cause.MIXED: "The page of this draft was moved or erased, and pkn cannot tell your words from the page's."
+    DraftCause.LATE: "Words of this page were erased before your edit arrived, so it was not published.",
+    DraftCause.DROPPED: "Old versions were deleted while you wrote. Your changes are now on the current text.",
+    DraftCause.ERASED: "Words of this page were erased while you wrote. Your changes are on the remaining text.",
+    DraftCause.MOVED: "This page was moved while you wrote, and has other readers now.",
+    DraftCause.ORIGIN: "The page that you copied was moved or erased, or had words erased, while you wrote.",
+    DraftCause.CLEANED: "You have erased words in this draft.",
+    DraftCause.FILES: "You had added these files to a page that was then moved or erased.",
+    DraftCause.MIXED: "The page of this draft was moved or erased, and pkn cannot tell your words from the page's."
     " Delete all but your own, or discard the draft.",
 }
 
 
 def happened(cause: str) -> str:
-    return _HAPPENED.get(Cause(cause), "")
+    return _HAPPENED.get(DraftCause(cause), "")
 
 
 def typed_tags(typed: str) -> tuple[str, ...]:
@@ -53,9 +53,9 @@ def form_of(face: Face, values: Mapping[str, str]) -> DraftForm:
     with suppress(ValueError, RecursionError):
         versions = tuple(map(parse_cid, values["base"].split()))
         if values["start"]:
-            base = read_base(values["start"])
+            base = decode_base(values["start"])
         elif versions:
-            base = Base(parse_cid(values["item"]), versions, 0, None)
+            base = DraftBase(parse_cid(values["item"]), versions, 0, None)
     present = DraftContent(" ".join(values["title"].split()), typed_tags(values["tags"]), values["text"])
     if values["merged"] and base is not None and base.content is not None:
         present = DraftContent(base.content.title, base.content.tags, present.text)
@@ -72,10 +72,10 @@ def form_of(face: Face, values: Mapping[str, str]) -> DraftForm:
 
 
 def values_in(draft: PrivateDraft) -> dict[str, str]:
-    present, base = draft.present, draft.base
+    present, base = draft.content, draft.base
     values = {"title": present.title, "tags": ", ".join(present.tags), "text": present.text}
     if base is not None:
-        values |= {"base": " ".join(map(cid_text, base.versions)), "start": base_text(base)}
+        values |= {"base": " ".join(map(cid_text, base.versions)), "start": encode_base(base)}
     values |= dict.fromkeys(("live", "origin", "onward"), "")
     return values | {**draft.fields, "draft": draft.id, "cause": draft.cause}
 
@@ -84,7 +84,7 @@ async def start_of(face: Face, item: ItemDetail) -> str:
     """Describe the shown text of an item for a hidden field."""
     content = DraftContent(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
-    return base_text(await face.library.drafts.build_base(parse_cid(item.item), versions, content))
+    return encode_base(await face.library.drafts.build_base(parse_cid(item.item), versions, content))
 
 
 async def opened(
@@ -141,5 +141,5 @@ async def after_its_page(face: Face, outcome: RebasedDraft) -> tuple[str, list[s
     said = f"The page {fates.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
     kept = " Your own words are in this private note." if note else ""
     if rest := await face.library.drafts.find_leftover(outcome.draft):
-        kept += f" Your {'files are' if rest.cause is Cause.FILES else 'text is'} under Drafts."
+        kept += f" Your {'files are' if rest.cause is DraftCause.FILES else 'text is'} under Drafts."
     return f"/items/{cid_text(note)}" if note else "/drafts", [f"{said} Nothing was published.{kept}"]

@@ -24,7 +24,7 @@ from pknd.faces.web.pages.differences import places
 from pknd.formats.html.compared import compared
 from pknd.library.drafts.listing import diff_from_published
 from pknd.library.drafts.rebasing import RebaseStatus
-from pknd.storage.store.private_drafts import DraftFile, base_text
+from pknd.storage.store.private_drafts import DraftFile, encode_base
 
 
 def routes() -> list[web.RouteDef]:
@@ -107,7 +107,7 @@ async def _saved(request: web.Request) -> dict[str, object]:
     start = (
         ""
         if outcome.original_base is None or outcome.original_base == form.draft.base
-        else base_text(outcome.original_base)
+        else encode_base(outcome.original_base)
     )
     reply: dict[str, object] = {"id": draft.id, "start": start, "outdated": is_outdated}
     reply |= {

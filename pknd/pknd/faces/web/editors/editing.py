@@ -152,7 +152,7 @@ async def check_outcome(face: Face, item: ItemDetail, outcome: RebasedDraft) -> 
         return
     if cid_text(start.item) != item.item:
         advice = await face.readers(item, await face.speakers())
-    elif count_conflicts(draft.present.text) > item.conflicts:
+    elif count_conflicts(draft.content.text) > item.conflicts:
         advice = "Some places now have two wordings. Choose one in each."
     else:
         return

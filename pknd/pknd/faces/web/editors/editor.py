@@ -50,7 +50,7 @@ class Sheet:
         self.fields = fields
         self.values = BLANK | {name: field(fields, name) for name in fields} | dict(instead or {})
         self.form = form_of(face, self.values)
-        present = self.form.draft.present
+        present = self.form.draft.content
         self.title, self.tags, self.text = present.title, present.tags, present.text
         self.files: list[PendingFile] = []
         self.items: dict[str, str] = {}
@@ -60,7 +60,7 @@ class Sheet:
     def take(self, draft: PrivateDraft) -> None:
         """Go on with the form's draft as it was brought up to its page."""
         self.values |= values_in(draft) | {"head": ""}
-        self.title, self.tags, self.text = draft.present.title, draft.present.tags, draft.present.text
+        self.title, self.tags, self.text = draft.content.title, draft.content.tags, draft.content.text
 
     async def keep(self) -> None:
         """Store the form's draft with its files."""

@@ -17,7 +17,7 @@ from pknd.faces.web.editors.draft_forms import start_of
 from pknd.faces.web.face import FACE, Face, digest, field
 from pknd.library.drafts.rebasing import copied_from
 from pknd.library.drafts.service import DraftForm
-from pknd.storage.store.private_drafts import Cause, PrivateDraft, base_text, read_base
+from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, decode_base, encode_base
 
 _MAX_CACHED_ORIGINS = 32
 _KEPT_SECONDS = 24 * 3600
@@ -33,7 +33,7 @@ async def _origin(face: Face, ref: str, start: str) -> str:
         now = await start_of(
             face, await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
         )
-        old, new = read_base(start or now), read_base(now)
+        old, new = decode_base(start or now), decode_base(now)
         if (old.item, old.level) == (new.item, new.level):
             return now
     return start
@@ -64,7 +64,7 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     outcome = await drafts.rebase_form(DraftForm(draft))
     fate = outcome.status.name.lower()
     if base := copied_from(outcome.draft):
-        start = base_text(replace(base, content=None))
+        start = encode_base(replace(base, content=None))
         if base.content is not None and start not in starts:
             starts[start] = outcome.draft.fields["origin"]
             asyncio.get_running_loop().call_later(_KEPT_SECONDS, starts.pop, start, None)
@@ -72,8 +72,8 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
         fate = "stands"
     else:
         # The page is gone, and its field with it.
-        fate, draft = "ended", replace(draft, cause=Cause.MIXED) if origin == start else draft
-        await drafts.save(DraftForm(replace(draft, present=outcome.draft.present, fields={"to": "private"})))
+        fate, draft = "ended", replace(draft, cause=DraftCause.MIXED) if origin == start else draft
+        await drafts.save(DraftForm(replace(draft, content=outcome.draft.content, fields={"to": "private"})))
     return web.json_response(
-        {"text": outcome.draft.present.text, "start": start, "since": str(now), "fate": fate}
+        {"text": outcome.draft.content.text, "start": start, "since": str(now), "fate": fate}
     )

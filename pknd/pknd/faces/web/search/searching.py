@@ -37,7 +37,7 @@ from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
 from pknd.faces.web.search.typing_help import ends_unfinished
 from pknd.finding.search.far_reranking import RerankTiming
 from pknd.finding.search.unquoted_retry import final_result
-from pknd.storage.store.records.places import name_order
+from pknd.storage.store.records.places import name_sort_key
 from pknd.storage.store.records.trees import Folder
 
 _HITS, _MORE_HITS, _LIVE_HITS = 20, 100, 8
@@ -391,7 +391,7 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
         found |= {one.path: one.label for one in level.children if isinstance(one, Folder)}
     found = {path: path.rpartition("/")[2] for path in paths[1:]} | found
     named = {path: " / ".join(found[one] for one in trail(path)[1:][-2:]) for path in found}
-    return sorted(named.items(), key=lambda pair: [name_order(found[one]) for one in trail(pair[0])[1:]])
+    return sorted(named.items(), key=lambda pair: [name_sort_key(found[one]) for one in trail(pair[0])[1:]])
 
 
 async def _answer(face: Face, ordering: RerankTiming, ask: QueryRequest) -> QueryResult:

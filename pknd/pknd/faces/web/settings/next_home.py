@@ -26,13 +26,13 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.storage.backup.envelope import Header, read_header
-from pknd.storage.backup.placement import SCRATCH_PREFIX, has_next, mark_as_next
+from pknd.storage.backup.placement import SCRATCH_PREFIX, has_staged_home, stage_restored_home
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import joining_seed, keep_joining_seed, known_author, recover_keys
-from pknd.storage.keys.words import RECOVERY_WORDS, note_words_typed, seed_of_words
-from pknd.storage.store.settings import WEB_PORT, WEB_RESTORED, WEB_SECRET
+from pknd.storage.keys.secrets import read_author_id, read_joining_seed, recover_keys, save_joining_seed
+from pknd.storage.keys.words import RECOVERY_WORD_COUNT, mark_words_shown_if_typed, seed_from_words
+from pknd.storage.store.settings import WEB_PORT, WEB_RESTORE_REPORT, WEB_SECRET
 from pknd.storage.store.store import Store
 
 _UPLOAD_NAME = "backup"
@@ -104,11 +104,11 @@ class NextHome:
 
     async def report(self) -> dict[str, Any] | None:
         """Tell how the running home came here, until the user has read that."""
-        kept = await self._env.store.read(WEB_RESTORED.get)
+        kept = await self._env.store.read(WEB_RESTORE_REPORT.get)
         return None if kept is None else dict(json.loads(kept))
 
     async def forget_report(self) -> None:
-        await self._env.store.write(WEB_RESTORED.remove)
+        await self._env.store.write(WEB_RESTORE_REPORT.remove)
 
     async def _drop_upload(self) -> None:
         folder, self._upload, self.backup, self.failure = self._upload, None, None, None
@@ -124,7 +124,7 @@ class NextHome:
         except Exception as error:
             trouble = _explained(error)
             # Once it is marked, the next start would put it in place in any case.
-            if not await asyncio.to_thread(has_next, self._env.home):
+            if not await asyncio.to_thread(has_staged_home, self._env.home):
                 if wanted.way != "computer" and trouble.code != "wrong-words":
                     # The tab may be closed by now, and a later visitor must not find the right words.
                     wanted = replace(wanted, secret="")
@@ -142,7 +142,7 @@ class NextHome:
         def admit_browser(db: sqlite3.Connection) -> None:
             WEB_SECRET.put(db, secret)
             WEB_PORT.put(db, port)
-            WEB_RESTORED.put(db, json.dumps(report).encode())
+            WEB_RESTORE_REPORT.put(db, json.dumps(report).encode())
 
         try:
             with asyncio.Runner(loop_factory=system.new_event_loop) as runner:
@@ -159,9 +159,9 @@ class NextHome:
                 self._note_progress(0, 0, "starting")
                 runner.run(_try_out(home, admit_browser))
             self._note_progress(0, 0, "starting")
-            author = known_author(home.keys)
-            mark_as_next(env.home, home.folder, now=env.now())
-            note_words_typed(env.home, wanted.secret, author)
+            author = read_author_id(home.keys)
+            stage_restored_home(env.home, home.folder, now=env.now())
+            mark_words_shown_if_typed(env.home, wanted.secret, author)
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
 
@@ -185,7 +185,7 @@ class NextHome:
         return {"made": done.made, "count": done.items, "dropped": done.dropped, "new_key": wanted.new_key}
 
     def _recover(self, home: Home, words: str) -> None:
-        seed = seed_of_words(words)
+        seed = seed_from_words(words)
         if Ed25519Key.from_seed(seed).public == self._env.keys.author:
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already, and needs no recovery")
         recover_keys(home.keys, seed, random_bytes=self._env.random_bytes)
@@ -199,11 +199,11 @@ class NextHome:
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already", "paste it on the new one")
         self._note_progress(0, 0, "connecting")
         # After a lost answer, the other computer admits only the same guest again.
-        keep_joining_seed(home.keys, self._joining_seeds.pop(invitation.secret, None))
+        save_joining_seed(home.keys, self._joining_seeds.pop(invitation.secret, None))
         try:
             await DeviceJoin(home, invitation, env.now(), env.monotonic, env.random_bytes).run()
         finally:
-            self._joining_seeds = {invitation.secret: joining_seed(home.keys)}
+            self._joining_seeds = {invitation.secret: read_joining_seed(home.keys)}
 
     def _note_progress(self, done: int, total: int, stage: str) -> None:
         if self._is_closed:
@@ -216,10 +216,10 @@ NEXT_HOME = web.AppKey("next_home", NextHome)
 
 def _owner_seed(secret: str, backup: Header) -> bytes:
     """Read the words that a new key needs, before the long unpacking."""
-    if len(secret.split()) <= RECOVERY_WORDS // 2:
+    if len(secret.split()) <= RECOVERY_WORD_COUNT // 2:
         hint = "type them, or choose “This same computer” if no other has your pkn"
         raise DomainError("wrong-words", "only your 24 recovery words can make this a new computer", hint)
-    seed = seed_of_words(secret)
+    seed = seed_from_words(secret)
     if Ed25519Key.from_seed(seed).public != backup.author:
         raise DomainError("wrong-words", "these recovery words belong to another person than the backup")
     return seed

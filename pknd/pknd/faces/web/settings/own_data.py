@@ -18,7 +18,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.storage.backup.completeness import incomplete_name
+from pknd.storage.backup.completeness import incomplete_backup_path
 from pknd.storage.backup.program import run_backup
 from pknd.storage.store.engine.backups import snapshot_prefix
 
@@ -52,7 +52,7 @@ async def _backup(request: web.Request) -> web.StreamResponse:
     async with _scratch(face) as folder:
         file = folder / f"pkn-{_today(face)}.backup"
         made = await run_backup("make", folder.parent, file)
-        return await _send(request, file, (incomplete_name(file) if made["lacking"] else file).name)
+        return await _send(request, file, (incomplete_backup_path(file) if made["lacking"] else file).name)
 
 
 async def _export(request: web.Request) -> web.StreamResponse:
@@ -73,7 +73,7 @@ async def _export(request: web.Request) -> web.StreamResponse:
             hint = "the pages that you co-wrote are among everybody's notes" if summary.notes else ""
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "there are no notes to export yet", hint)
         file = await asyncio.to_thread(_zipped, notes, summary)
-        return await _send(request, file, (incomplete_name(file) if summary.missing else file).name)
+        return await _send(request, file, (incomplete_backup_path(file) if summary.missing else file).name)
 
 
 def _zipped(folder: Path, summary: ExportSummary) -> Path:

@@ -152,7 +152,7 @@ async def _join(face: Face, wanted: JoinRequest) -> tuple[str, list[str]]:
     if joining.circle is None:
         return ("/circles", []) if joining.kind == "circle" else ("/people", [_UNREACHED])
     is_here = partial(_has_front_page, face, joining.circle.name)
-    await face.changes.until(is_here, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_GATHER_SECONDS)
+    await face.changes.wait_until(is_here, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_GATHER_SECONDS)
     return _team_address(joining.circle.name), []
 
 

@@ -10,7 +10,7 @@ from pkn_protocol.text.accents import Respelling, accented_spellings
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.normal import without_accents
 from pknd.finding.search.matching.dictionary import has_exact_form
-from pknd.storage.store.index.comments import have_comments
+from pknd.storage.store.index.comments import any_comment_has
 from pknd.storage.store.index.index import IndexReader
 
 
@@ -44,7 +44,7 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
 def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexReader) -> set[int]:
     """Return the further stems of words from the word lists, which have lost their accents."""
     candidates = [spelling for word in words for spelling in accented_spellings(word, langs)]
-    indexed = index.held(spelling.stem for spelling in candidates)
+    indexed = index.indexed_stems(spelling.stem for spelling in candidates)
     return {
         spelling.stem
         for spelling in candidates
@@ -53,7 +53,7 @@ def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexRea
 
 
 def _is_indexed(spelling: Respelling, index: IndexReader) -> bool:
-    return bool(index.held([spelling.stem])) or have_comments(index, frozenset([spelling.stem]))
+    return bool(index.indexed_stems([spelling.stem])) or any_comment_has(index, frozenset([spelling.stem]))
 
 
 def _is_plausible_spelling(spelling: Respelling) -> bool:

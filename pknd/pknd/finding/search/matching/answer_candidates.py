@@ -33,9 +33,9 @@ from pknd.finding.search.matching.answering import is_solved, shows_knowledge
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.postings import Words
-from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.records.lookup import Filter, StoredRecord, held_of_row
+from pknd.storage.store.index.postings import Uint32Array
+from pknd.storage.store.index.scores import RankedMatches
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_from_row
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
@@ -56,8 +56,8 @@ class _ParsedQuestion(NamedTuple):
 
     query: Query
     statistics: Statistics
-    docs_by_term: Sequence[Words]
-    question_docs: Words
+    docs_by_term: Sequence[Uint32Array]
+    question_docs: Uint32Array
 
 
 def find_answering_notes(
@@ -65,7 +65,7 @@ def find_answering_notes(
     index: IndexReader,
     title: str,
     lang: str,
-    filters: Filter,
+    filters: ItemFilter,
     is_eligible: Callable[[StoredRecord], bool],
     embedding: QueryEmbedding | None = None,
 ) -> list[LocalHit]:
@@ -77,7 +77,7 @@ def find_answering_notes(
     parsed = _parse_question(db, index, title, lang)
     if parsed is None:
         return []
-    matches = Matches(db, parsed.query, parsed.statistics, index, plain=True)
+    matches = RankedMatches(db, parsed.query, parsed.statistics, index, plain=True)
     total_weight = sum(parsed.statistics.weights())
     relevant_matches = takewhile(
         lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
@@ -115,13 +115,14 @@ def find_similar_solved(
     if parsed is None:
         return []
     docs_by_term = [
-        np.intersect1d(index.documents(term.stems), parsed.question_docs) for term in parsed.query.terms
+        np.intersect1d(index.documents_with_any(term.stems), parsed.question_docs)
+        for term in parsed.query.terms
     ]
     covering = find_covering_notes(parsed.statistics.weights(), docs_by_term)
     if not covering:
         return []
-    scores = Matches(db, parsed.query, parsed.statistics, index).scores_of(covering)
-    candidates = _items_with_min_score(db, scores, 0.0, Filter(now=now, once=True))
+    scores = RankedMatches(db, parsed.query, parsed.statistics, index).scores_of(covering)
+    candidates = _items_with_min_score(db, scores, 0.0, ItemFilter(now=now, one_per_item=True))
     return list(
         islice(
             (question for question, _ in candidates if is_solved(db, question, view)), _MAX_SOLVED_QUESTIONS
@@ -141,9 +142,10 @@ def _parse_question(
     query = with_accent_variants(query, langs, index)
     # Asking and passing on must not make a word more common, nor the notes seem longer.
     lengths = dict(db.execute(_QUESTION_LENGTHS_SQL).fetchall())
-    question_docs = index.within(np.array([*lengths], np.uint32))
+    question_docs = index.filter_documents(np.array([*lengths], np.uint32))
     docs_by_term = [
-        np.setdiff1d(index.documents(term.stems), question_docs, assume_unique=True) for term in query.terms
+        np.setdiff1d(index.documents_with_any(term.stems), question_docs, assume_unique=True)
+        for term in query.terms
     ]
     totals = index.totals()
     note_count = totals.documents - len(question_docs)
@@ -168,7 +170,7 @@ def _scores_by_words(
     shared_words = np.sum([are_among(docs, with_term) for with_term in docs_by_term.values()], axis=0)
     docs = docs[shared_words >= min(MIN_SHARED_WORDS, len(docs_by_term))]
     scores = {}
-    for doc, names in index.names(parsed.query.stems, docs.tolist()).items():
+    for doc, names in index.name_roles(parsed.query.stems, docs.tolist()).items():
         in_title = sum(
             weight
             for term, weight in zip(terms, weights, strict=True)
@@ -179,11 +181,11 @@ def _scores_by_words(
 
 
 def _items_with_min_score(
-    db: sqlite3.Connection, scores: Mapping[int, float], min_score: float, filters: Filter
+    db: sqlite3.Connection, scores: Mapping[int, float], min_score: float, filters: ItemFilter
 ) -> Iterator[tuple[StoredRecord, float]]:
     """Yield the items that reach a score and pass a filter, the best first."""
     for doc in sorted(scores, key=lambda doc: (-scores[doc], doc)):
         if scores[doc] < min_score:
             return
         for row in filter_documents(db, [doc], filters).values():
-            yield held_of_row(row), scores[doc]
+            yield stored_from_row(row), scores[doc]

@@ -33,10 +33,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.comments import add_comments
-from pknd.storage.store.index.document_texts import DocumentText, failed_with, read_later
+from pknd.storage.store.index.document_texts import DocumentText, documents_failed_with, queue_for_reading
 from pknd.storage.store.index.postings import IndexedTerms
-from pknd.storage.store.index.sketches import doubt
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.index.sketches import doubt_author
+from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
 
@@ -64,7 +64,7 @@ def analyse_pending_comments(db: sqlite3.Connection) -> list[AnalysedComment]:
     comments: list[AnalysedComment] = []
     chars_read = 0
     for (rowid,) in rows:
-        stored = get_row(db, rowid)
+        stored = get_by_rowid(db, rowid)
         if stored is None or not isinstance(stored.record.body, Comment):
             continue
         parent_body = version.record.body if (version := current_version(db, stored.record.item_id)) else None
@@ -119,11 +119,13 @@ class TextIndexer:
         threads = background_threads(1, "pkn-index")
         try:
             # A busy moment must not cut a text for good.
-            if truncated_docs := await store.read(lambda db: failed_with(db, Problem.BUSY, Problem.READER)):
-                await store.write(lambda db: read_later(db, *truncated_docs))
+            if truncated_docs := await store.read(
+                lambda db: documents_failed_with(db, Problem.BUSY, Problem.READER)
+            ):
+                await store.write(lambda db: queue_for_reading(db, *truncated_docs))
             while True:
                 started_at = self._env.monotonic()
-                comments = await loop.run_in_executor(threads, store.read_now, analyse_pending_comments)
+                comments = await loop.run_in_executor(threads, store.read_blocking, analyse_pending_comments)
                 texts = await loop.run_in_executor(threads, self._load_pending)
                 if not (comments or texts):
                     await wakeup.wait()
@@ -142,7 +144,7 @@ class TextIndexer:
 
     def _load_pending(self) -> list[PendingDocument]:
         store = self._env.store
-        return store.read_now(lambda db: load_pending_documents(db, store.files, self._slow_docs))
+        return store.read_blocking(lambda db: load_pending_documents(db, store.files, self._slow_docs))
 
     def _compute_changes(self, documents: Sequence[PendingDocument]) -> list[IndexChange]:
         return compute_changes([self._extract_text(document) for document in documents])
@@ -179,5 +181,5 @@ class TextIndexer:
         return [
             record
             for record in refuted_records
-            if record.author != self._env.keys.author and doubt(db, record.author, record.id)
+            if record.author != self._env.keys.author and doubt_author(db, record.author, record.id)
         ]

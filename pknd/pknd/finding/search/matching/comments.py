@@ -40,7 +40,7 @@ from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter, StoredRecord, filter_clauses, get_row
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses, get_by_rowid
 from pknd.storage.store.records.version_list import VersionIds
 from pknd.storage.store.rows import select_in
 
@@ -83,7 +83,7 @@ def merge_comment_matches(
     hits: Sequence[LocalHit],
     query: Query,
     statistics: Statistics,
-    item_filter: Filter,
+    item_filter: ItemFilter,
     view: PeopleView,
     *,
     index: IndexReader,
@@ -146,7 +146,7 @@ def _group_by_item(
         if distance is None or time > now + MAX_AHEAD_MS or (expires is not None and expires <= now):
             continue
         trust_factor = comment_share(distance, view.weights.get(author), rank_weights)
-        score, has_all_words = scores[rowid].score * trust_factor, scores[rowid].whole
+        score, has_all_words = scores[rowid].score * trust_factor, scores[rowid].has_all_words
         introducer = None if audience in view.circles else view.introducers.get(author)
         by_item[Cid(item)].append(ScoredComment(rowid, score, trust_factor, has_all_words, introducer))
     for comments in by_item.values():
@@ -192,19 +192,19 @@ def _read_comment_rows(
     return (row for row in rows if row[0] in scores)
 
 
-def _visible_head(db: sqlite3.Connection, item: Cid, item_filter: Filter) -> StoredRecord | None:
+def _visible_head(db: sqlite3.Connection, item: Cid, item_filter: ItemFilter) -> StoredRecord | None:
     """Return the newest version of an item that may be shown and passes the filter `item_filter`."""
     clause, values = filter_clauses(item_filter)
     row = db.execute(
         f"SELECT rowid FROM record WHERE item = ? AND {clause} ORDER BY time DESC, id DESC LIMIT 1",  # noqa: S608
         (item, *values),
     ).fetchone()
-    return None if row is None else get_row(db, row[0])
+    return None if row is None else get_by_rowid(db, row[0])
 
 
 def _load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
     """Load a comment. Return None if it lacks a phrase of the query or has an excluded phrase."""
-    stored = get_row(db, scored.rowid)
+    stored = get_by_rowid(db, scored.rowid)
     if stored is None or not isinstance(stored.record.body, Comment):
         return None
     text = text_without_quote(stored.record.body)
@@ -219,7 +219,7 @@ def _is_excluded(
     item = stored.record.body
     if not isinstance(item, Item):
         return True
-    if any(stored.rowid in index.documents(term.stems) for term in query.excluded):
+    if any(stored.rowid in index.documents_with_any(term.stems) for term in query.excluded):
         return True
     if not query.excluded_phrases:
         return False

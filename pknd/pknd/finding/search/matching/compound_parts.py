@@ -17,9 +17,9 @@ from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit, statistics_of
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.unread_documents import has_unindexed
-from pknd.storage.store.index.changes import changes
+from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader, in_other_languages
-from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
 _COMPOUNDING_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
@@ -50,16 +50,16 @@ class CompoundFinder:
         terms = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
         # A word of many texts weighs too little, and a long question has other words.
         max_frequency = max(limit, index.totals().documents // 4) if len(terms) <= MAX_QUERY_WORDS else 1
-        terms = [term for term in terms if max(map(len, map(index.list_of, term.stems))) < max_frequency][
-            :MAX_QUERY_WORDS
-        ]
-        if not terms or len(index.with_all(term.stems for term in query.content_terms)) >= limit:
+        terms = [
+            term for term in terms if max(map(len, map(index.posting_list, term.stems))) < max_frequency
+        ][:MAX_QUERY_WORDS]
+        if not terms or len(index.documents_with_all(term.stems for term in query.content_terms)) >= limit:
             return None
-        word_list, widened_query = index.own_words() or self._long_words(db), query
+        word_list, widened_query = index.own_vocabulary() or self._long_words(db), query
         for term in terms:
             words = [*islice(_find_compounds(word_list, term.word, compounding_langs, index), _MAX_COMPOUNDS)]
-            if stems := index.held(stems_of_words(words, compounding_langs) - term.stems):
-                docs = index.documents(stems).tolist()
+            if stems := index.indexed_stems(stems_of_words(words, compounding_langs) - term.stems):
+                docs = index.documents_with_any(stems).tolist()
                 if len(in_other_languages(db, docs, compounding_langs)) < len(docs):
                     widened_query = widened_query.also_matching({term.word: stems}, words)
         return None if widened_query is query else widened_query
@@ -67,7 +67,10 @@ class CompoundFinder:
     def _long_words(self, db: sqlite3.Connection) -> str:
         # A backlog of texts changes the index all the time.
         slot: Slot[str] = self._long_words_cache.slot(
-            None, stamp=-(changes(db) // _CHANGES_PER_RELOAD) if has_unindexed(db) else changes(db)
+            None,
+            stamp=-(index_change_count(db) // _CHANGES_PER_RELOAD)
+            if has_unindexed(db)
+            else index_change_count(db),
         )
         return slot.value or slot.keep(long_words(db, 2 * _MIN_PART_CHARS))
 
@@ -92,8 +95,8 @@ def _find_compounds(word_list: str, word: str, langs: Collection[str], index: In
             # Three letters occur by chance, so the rest must be a word.
             if len(part) > _MIN_PART_CHARS or len(other_parts) == 1:
                 remainders[before + part + after] = "" if len(part) > _MIN_PART_CHARS else other_parts[0]
-    for compound in islice(index.present(sorted(sorted(remainders), key=len)), _MAX_EXAMINED_WORDS):
-        if not remainders[compound] or index.held(word_stems(remainders[compound], langs)):
+    for compound in islice(index.filter_words(sorted(sorted(remainders), key=len)), _MAX_EXAMINED_WORDS):
+        if not remainders[compound] or index.indexed_stems(word_stems(remainders[compound], langs)):
             yield compound
 
 
@@ -109,17 +112,19 @@ def find_compound_hits(
     limit: int,
 ) -> dict[int, LocalHit]:
     """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
-    whole_word_docs = set(index.with_all(term.stems for term in query.content_terms))
-    compound_docs = set(index.documents(widened_query.stems - query.stems).tolist()) - whole_word_docs
+    whole_word_docs = set(index.documents_with_all(term.stems for term in query.content_terms))
+    compound_docs = (
+        set(index.documents_with_any(widened_query.stems - query.stems).tolist()) - whole_word_docs
+    )
     if not (
         compound_docs := compound_docs.difference(
             in_other_languages(db, [*compound_docs], _COMPOUNDING_LANGUAGES)
         )
     ):
         return {}
-    widened_scores = Matches(db, widened_query, statistics_of(db, widened_query, index), index).scores_of(
-        compound_docs
-    )
+    widened_scores = RankedMatches(
+        db, widened_query, statistics_of(db, widened_query, index), index
+    ).scores_of(compound_docs)
     scores, best_score = (
         {hit.stored.rowid: hit.text_score for hit in hits},
         max(widened_scores.values(), default=1.0),

@@ -24,9 +24,9 @@ from pkn_protocol.values import value_class
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.term_vectors import vector_of, with_stems_in_a_row
+from pknd.storage.store.index.term_vectors import documents_with_stem_sequence, vector_of
 from pknd.storage.store.index.vocabulary import stems_of_words
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get_by_rowid
 
 _MAX_PAIRED_WORDS = 32
 _MIN_PART_CHARS = 3
@@ -50,7 +50,7 @@ def add_joined_spellings(index: IndexReader, query: Query, langs: Collection[str
         and all(word in unquoted_words or stop_languages(word) for word in (left, right))
         and not (stop_languages(left) and stop_languages(right))
     }
-    indexed_stems = index.held(stem for stems in pairs.values() for stem in stems)
+    indexed_stems = index.indexed_stems(stem for stems in pairs.values() for stem in stems)
     for (left, right), stems in pairs.items():
         # A hash may be another word's too.
         if stems & indexed_stems and (
@@ -96,27 +96,29 @@ def find_split_compounds(
         for word in dict.fromkeys(filter(_is_alphabetic_word, words))
         for split_at in range(_MIN_PART_CHARS, len(word) - _MIN_PART_CHARS + 1)
     ]
-    indexed_stems = index.held(stem for *_, first in prefixes for stem in first)
+    indexed_stems = index.indexed_stems(stem for *_, first in prefixes for stem in first)
     # Few beginnings are words, so most rests need no look-up.
     splits = [
         (word, first, word_stems(word[split_at:], langs))
         for word, split_at, first in prefixes
         if first & indexed_stems
     ]
-    indexed_stems |= index.held(stem for *_, second in splits for stem in second)
+    indexed_stems |= index.indexed_stems(stem for *_, second in splits for stem in second)
     compounds = [
         verb for word in dict.fromkeys(words) if (verb := _find_phrasal_verb(db, index, word, text_of))
     ]
     for word, first, second in splits:
         for first_stem, second_stem in product(first & indexed_stems, second & indexed_stems):
             docs_with_both = np.intersect1d(
-                index.documents([first_stem]), index.documents([second_stem]), assume_unique=True
+                index.documents_with_any([first_stem]),
+                index.documents_with_any([second_stem]),
+                assume_unique=True,
             )
-            docs = with_stems_in_a_row(
+            docs = documents_with_stem_sequence(
                 db,
                 docs_with_both[-_MAX_EXAMINED_TEXTS:].tolist(),
                 (first_stem, second_stem),
-                most=_MAX_FOUND_TEXTS,
+                limit=_MAX_FOUND_TEXTS,
             )
             if docs:
                 compounds.append(SplitCompound(word, (first_stem, second_stem), tuple(docs)))
@@ -132,8 +134,8 @@ def _find_phrasal_verb(
         return None
     pattern = re.compile(rf"\b{parts[1]}(?:\w?ed|\w?ing)?\s{parts[2]}\b", re.IGNORECASE)
     docs, chars_read = [], 0
-    for doc in reversed(index.documents(stems)[-_MAX_READ_TEXTS:].tolist()):
-        stored = get_row(db, doc)
+    for doc in reversed(index.documents_with_any(stems)[-_MAX_READ_TEXTS:].tolist()):
+        stored = get_by_rowid(db, doc)
         if stored is not None and isinstance(item := stored.record.body, Item):
             text = text_of(db, stored) or ""
             if pattern.search(item.title) or pattern.search(text):
@@ -171,7 +173,7 @@ def _score_as_joined(
     """
     excluded = frozenset(stem for term in query.excluded for stem in term.stems)
     for doc in {doc for compound in compounds for doc in compound.docs}:
-        stored = get_row(db, doc)
+        stored = get_by_rowid(db, doc)
         vector = None if stored is None else vector_of(db, stored)
         if stored is None or vector is None or not isinstance(item := stored.record.body, Item):
             continue

@@ -60,7 +60,7 @@ def rescore_by_full_texts(
             bytes_left -= size
             vectors[position] = vector
     rescored = list(hits)
-    names = (index or IndexReader(db)).names(
+    names = (index or IndexReader(db)).name_roles(
         query.stems, [hits[position].stored.rowid for position in vectors]
     )
     texts = [(vector, names[hits[position].stored.rowid]) for position, vector in vectors.items()]

@@ -27,7 +27,7 @@ from pknd.finding.search.matching.texts import (
     load_full_text,
 )
 from pknd.storage.store.index.term_vectors import vector_and_passages
-from pknd.storage.store.index.vocabulary import has_letters
+from pknd.storage.store.index.vocabulary import has_substring
 from pknd.storage.store.records.lookup import StoredRecord
 
 _MIN_ROOT_CHARS = 3
@@ -54,7 +54,7 @@ class CollisionCheck:
         item = indexed_item(db, stored)
         roots = self._word_roots(analysed_as(item))
         title = item.title.lower()
-        if any(root in title for root in roots) or has_letters(db, stored.rowid, roots):
+        if any(root in title for root in roots) or has_substring(db, stored.rowid, roots):
             return True
         if self._false_matches >= _MAX_FALSE_MATCHES:
             return False

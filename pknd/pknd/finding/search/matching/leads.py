@@ -5,10 +5,10 @@ from __future__ import annotations
 import sqlite3
 
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.index.catalogue import Catalogue, Group
-from pknd.storage.store.index.changes import changes
+from pknd.storage.store.index.catalogue import Catalogue, DocumentGroup
+from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.restricted import ReducedIndex, Remainder
+from pknd.storage.store.index.restricted import Exclusion, ReducedIndex
 from pknd.storage.store.records.lookup import OPENED_OR_SHARED
 from pknd.storage.store.social.leads import hidden_leads
 
@@ -23,7 +23,7 @@ class HiddenLeadsCache:
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
-        self._cached: tuple[PeopleView, int, Remainder] | None = None
+        self._cached: tuple[PeopleView, int, Exclusion] | None = None
 
     def index_without_leads(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
         if not view.leads:
@@ -39,20 +39,20 @@ class HiddenLeadsCache:
                 languages.add(lang)
         if not documents:
             return IndexReader(db)
-        return ReducedIndex(db, Remainder(mask, documents, length, languages))
+        return ReducedIndex(db, Exclusion(mask, documents, length, languages))
 
-    def _remainder(self, db: sqlite3.Connection, view: PeopleView) -> Remainder:
-        change_count = changes(db)
+    def _remainder(self, db: sqlite3.Connection, view: PeopleView) -> Exclusion:
+        change_count = index_change_count(db)
         cached = self._cached
         if cached is not None and cached[0] is view and cached[1] == change_count:
             return cached[2]
         hidden = hidden_leads(db)
 
-        def is_hidden(group: Group) -> bool:
+        def is_hidden(group: DocumentGroup) -> bool:
             return group.author in hidden and not group.scope
 
-        leads = self._catalogue.subset(db, is_hidden)
-        others = self._catalogue.subset(db, lambda group: not is_hidden(group))
-        remainder = Remainder(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
+        leads = self._catalogue.readable_subset(db, is_hidden)
+        others = self._catalogue.readable_subset(db, lambda group: not is_hidden(group))
+        remainder = Exclusion(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
         self._cached = view, change_count, remainder
         return remainder

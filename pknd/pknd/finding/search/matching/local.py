@@ -28,16 +28,16 @@ from pknd.finding.search.matching.strangers import ExcludedDocuments
 from pknd.finding.search.matching.texts import TextLoader, no_text
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.index.term_vectors import without_hashes
+from pknd.storage.store.index.scores import RankedMatches
+from pknd.storage.store.index.term_vectors import documents_missing_phrases
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     ITEM_KIND_LIST,
-    Filter,
-    Row,
+    ItemFilter,
+    RecordRow,
     StoredRecord,
     filter_clauses,
-    held_of_row,
+    stored_from_row,
 )
 
 _ROW_BATCH_SIZE = 64
@@ -105,7 +105,7 @@ def _compute_statistics(
     totals = None if excluded is None else excluded.totals(public_only=public_only)
     if excluded is None or totals is None:
         totals = index.totals(public_only=public_only)
-        frequencies = [index.frequency(term.stems, public_only=public_only) for term in query.terms]
+        frequencies = [index.document_frequency(term.stems, public_only=public_only) for term in query.terms]
     else:
         frequencies = [excluded.frequency(term.stems, index, public_only=public_only) for term in query.terms]
     if len(query.terms) > MAX_QUERY_WORDS:
@@ -123,7 +123,7 @@ def search_index(
     db: sqlite3.Connection,
     query: Query,
     statistics: Statistics,
-    wanted: Filter,
+    wanted: ItemFilter,
     *,
     limit: int,
     text_of: TextLoader,
@@ -154,7 +154,7 @@ def search_index(
 
     passers_by: list[LocalHit] = []
 
-    def rank_factor(row: Row) -> float:
+    def rank_factor(row: RecordRow) -> float:
         _, block, received, *_, scope = row
         author, kind, claimed_time = glance_at(block)
         if outsiders is not None and author not in distances and not scope:
@@ -173,7 +173,9 @@ def search_index(
 
     top_hits = _TopHits(limit, ratings, rank_weights, rank_factor)
     matches = (
-        Matches(db, query, statistics, index) if scored is None else sorted(scored, key=lambda pair: -pair[1])
+        RankedMatches(db, query, statistics, index)
+        if scored is None
+        else sorted(scored, key=lambda pair: -pair[1])
     )
     for hit in _filter_matches(db, query, matches, wanted, text_of, top_hits):
         text_withheld = is_withheld(db, hit.stored, withheld)
@@ -206,12 +208,12 @@ class _TopHits:
     """
 
     def __init__(
-        self, limit: int, ratings: Ratings, weights: Weights, rank_factor: Callable[[Row], float]
+        self, limit: int, ratings: Ratings, weights: Weights, rank_factor: Callable[[RecordRow], float]
     ) -> None:
         self._rank_factor = rank_factor
         self._limit = limit
         self.ratings = ratings
-        self.narrowed_filter: Filter | None = None
+        self.narrowed_filter: ItemFilter | None = None
         """A narrower filter for the remaining matches."""
         self._max_unrated_factor = weights.most(rated=False)
         self._max_rated_factor = weights.most(rated=ratings.has_ratings)
@@ -227,7 +229,7 @@ class _TopHits:
             return True
         return self.is_score_enough(score) and self.ratings.may_be_rated(doc)
 
-    def may_accept_row(self, row: Row, score: float) -> bool:
+    def may_accept_row(self, row: RecordRow, score: float) -> bool:
         """Tell whether a row could rank among the best hits, given its text score, author and age.
 
         This check avoids decoding hundreds of old notes.
@@ -307,7 +309,7 @@ def _filter_matches(
     db: sqlite3.Connection,
     query: Query,
     matches: Iterable[tuple[int, float]],
-    filters: Filter,
+    filters: ItemFilter,
     text_of: TextLoader,
     top_hits: _TopHits,
 ) -> Iterator[LocalHit]:
@@ -320,11 +322,13 @@ def _filter_matches(
     hashes = [*filter(None, map(phrase_hashes, query.phrases))]
     texts_read = 0
     # Documents that the caller has scored have their reason, and a phrase is one.
-    collision_check = CollisionCheck(query) if isinstance(matches, Matches) and not query.phrases else None
+    collision_check = (
+        CollisionCheck(query) if isinstance(matches, RankedMatches) and not query.phrases else None
+    )
     while batch := list(islice(ordered, _ROW_BATCH_SIZE)):
         lowest_score = batch[-1][1]
         if hashes:
-            without_phrases = without_hashes(db, [doc for doc, _ in batch], hashes)
+            without_phrases = documents_missing_phrases(db, [doc for doc, _ in batch], hashes)
             batch = [(doc, score) for doc, score in batch if doc not in without_phrases]
         top_hits.ratings.set_batch([doc for doc, _ in batch])
         batch = [(doc, score) for doc, score in batch if top_hits.may_accept(doc, score)]
@@ -333,7 +337,7 @@ def _filter_matches(
             row = rows.get(doc)
             if row is None or not top_hits.may_accept_row(row, score):
                 continue
-            stored = held_of_row(row)
+            stored = stored_from_row(row)
             if not isinstance(stored.record.body, Item):
                 continue
             if collision_check is not None and not collision_check.is_real_match(db, stored, text_of):
@@ -352,7 +356,9 @@ def _filter_matches(
             return
 
 
-def filter_documents(db: sqlite3.Connection, docs: Collection[int], filters: Filter) -> dict[int, Row]:
+def filter_documents(
+    db: sqlite3.Connection, docs: Collection[int], filters: ItemFilter
+) -> dict[int, RecordRow]:
     """Return the undecoded rows of the `docs` that may be shown and pass the filter `filters`."""
     clause, values = filter_clauses(filters)
     rows = db.execute(

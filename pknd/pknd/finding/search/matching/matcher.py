@@ -32,8 +32,8 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.restricted import ExtendedIndex, RestrictedIndex, Subset
-from pknd.storage.store.records.lookup import Filter, StoredRecord
+from pknd.storage.store.index.restricted import DocumentSubset, ExtendedIndex, RestrictedIndex
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
@@ -76,12 +76,14 @@ class Matcher:
     """The user's index without leads, if `index` has them."""
 
     def parse_query(
-        self, query_text: str, filters: Filter, limit: int, *, as_typed: bool, is_remote: bool = False
+        self, query_text: str, filters: ItemFilter, limit: int, *, as_typed: bool, is_remote: bool = False
     ) -> ParsedQuery:
         """Parse and expand the typed words by this index. Raises BadQuery."""
         langs = {*self.index.languages(), self.default_lang}
         # Filters may leave few of the texts that have the whole words.
-        enough_hits = limit if replace(filters, now=0, authors_tags=False) == Filter() else MAX_MATCHES
+        enough_hits = (
+            limit if replace(filters, now=0, only_author_tags=False) == ItemFilter() else MAX_MATCHES
+        )
         return parse_and_expand(
             self.db,
             self.index,
@@ -100,7 +102,7 @@ class Matcher:
     def match(
         self,
         parsed_query: ParsedQuery,
-        filters: Filter,
+        filters: ItemFilter,
         limit: int,
         *,
         rescore: bool = True,
@@ -144,7 +146,7 @@ class Matcher:
         return replace(result, hits=hits)
 
     def _match_by_words(
-        self, parsed_query: ParsedQuery, filters: Filter, limit: int, *, rescore: bool, in_comments: bool
+        self, parsed_query: ParsedQuery, filters: ItemFilter, limit: int, *, rescore: bool, in_comments: bool
     ) -> MatchResult:
         """Match by words alone. The hits are in no order."""
         db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, parsed_query.query
@@ -259,7 +261,7 @@ class MatcherFactory:
         )
 
     def for_subset(
-        self, db: sqlite3.Connection, subset: Subset, text_of: TextLoader, *, leads: bool = False
+        self, db: sqlite3.Connection, subset: DocumentSubset, text_of: TextLoader, *, leads: bool = False
     ) -> Matcher:
         """Search as if the home held only a subset, and had no trust, ratings or comments."""
         return Matcher(

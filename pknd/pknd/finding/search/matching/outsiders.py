@@ -11,7 +11,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank, Weights, rank_as_passer_by, rank_by_supplier
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import StoredRecord, is_introduced, items_by_author
+from pknd.storage.store.records.lookup import StoredRecord, is_introduced, item_counts_by_author
 from pknd.storage.store.records.supplied import copy_of
 
 
@@ -42,7 +42,7 @@ class OutsiderRanker:
         return rank_by_supplier(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
 
     def strangers(self) -> tuple[AuthorId, ...]:
-        strangers = items_by_author(self.db).keys() - self.view.known
+        strangers = item_counts_by_author(self.db).keys() - self.view.known
         return tuple(strangers - self.view.leads.keys() if self.with_leads else strangers)
 
 

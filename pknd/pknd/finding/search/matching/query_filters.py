@@ -31,13 +31,13 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_author
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.retract import retraction_against, retraction_of
 
 
 def parse_request(
     matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
-) -> tuple[ParsedQuery, Filter]:
+) -> tuple[ParsedQuery, ItemFilter]:
     """Read the words and the filters of the user's query. Raises DomainError."""
     typed = TypedFilters()
     try:
@@ -73,7 +73,7 @@ def build_filter(
     typed: TypedFilters,
     now: int,
     names: Mapping[AuthorId, str],
-) -> Filter:
+) -> ItemFilter:
     """Combine a request's filter options with the filters `typed` in its query. `now` is in ms.
 
     `names` are those of the authors of recent results.
@@ -102,7 +102,7 @@ def build_filter(
             ErrorCode.BAD_QUERY, f"there is no kind {min(kinds)!r}", f"kinds are {', '.join(Kind)}"
         )
     audience = None if request.circle is None else find_audience(view, request.circle)
-    return Filter(
+    return ItemFilter(
         clean_tags((*request.tags, *typed.tags)),
         next(iter(authors), None),
         next(iter(kinds), None),
@@ -118,7 +118,7 @@ def build_filter(
     )
 
 
-def passes_filter(filters: Filter, record: Record) -> bool:
+def passes_filter(filters: ItemFilter, record: Record) -> bool:
     """Tell whether a record passes a query's filters, such as author or tag. It need not be stored."""
     item = record.body
     if not isinstance(item, Item) or not record.understood:

@@ -23,11 +23,11 @@ from pknd.finding.search.matching.accents import accented_stems, with_accent_var
 from pknd.finding.search.matching.compounds import SplitCompound, add_joined_spellings, find_split_compounds
 from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.storage.store.index.comments import have_comments
+from pknd.storage.store.index.comments import any_comment_has
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.postings import Words, name_of
+from pknd.storage.store.index.postings import Uint32Array, name_key
 from pknd.storage.store.index.vocabulary import stems_of_words
-from pknd.storage.store.records.lookup import Filter, StoredRecord, held_of_row
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_from_row
 
 MAX_CORRECTED_WORDS = 3
 """Maximum number of unknown words to find corrections for. Each costs a thousand index lookups."""
@@ -54,8 +54,8 @@ def unknown_words(query: Query, index: IndexReader) -> list[str]:
         term.word
         for term in query.terms
         if not stop_languages(term.word)
-        and not index.frequency(term.stems, public_only=False)
-        and not have_comments(index, term.stems)
+        and not index.document_frequency(term.stems, public_only=False)
+        and not any_comment_has(index, term.stems)
     ]
     return list(dict.fromkeys(unknown))
 
@@ -77,7 +77,7 @@ def suggest_spellings(
     query: Query,
     words: Sequence[str],
     langs: Collection[str],
-    filters: Filter,
+    filters: ItemFilter,
     text_of: TextLoader,
 ) -> list[SpellingCandidate]:
     """Suggest spellings for the first few unknown `words` of a query: indexed words one letter away.
@@ -88,7 +88,7 @@ def suggest_spellings(
     if not words:
         return []
     context_terms = [term for term in query.terms if not stop_languages(term.word)][:_MAX_CONTEXT_TERMS]
-    context = [index.documents(term.stems) for term in context_terms]
+    context = [index.documents_with_any(term.stems) for term in context_terms]
     candidates = (
         _suggest_spelling(db, index, word, context, langs, filters, text_of)
         for word in words[:MAX_CORRECTED_WORDS]
@@ -100,13 +100,13 @@ def _suggest_spelling(
     db: sqlite3.Connection,
     index: IndexReader,
     word: str,
-    context: Sequence[Words],
+    context: Sequence[Uint32Array],
     langs: Collection[str],
-    filters: Filter,
+    filters: ItemFilter,
     text_of: TextLoader,
 ) -> SpellingCandidate | None:
     variants_by_stem = stems_of_typo_variants(word, langs)
-    docs = {stem: index.documents([stem]) for stem in index.held(variants_by_stem)}
+    docs = {stem: index.documents_with_any([stem]) for stem in index.indexed_stems(variants_by_stem)}
     # The share of each other word's documents: a rare word says most.
     context_fit = {
         stem: sum(float(are_among(term_docs, docs[stem]).mean()) for term_docs in context if len(term_docs))
@@ -141,9 +141,11 @@ def _suggest_spelling(
     return None
 
 
-def _newest_documents(db: sqlite3.Connection, docs: Words, filters: Filter) -> Iterator[StoredRecord]:
+def _newest_documents(
+    db: sqlite3.Connection, docs: Uint32Array, filters: ItemFilter
+) -> Iterator[StoredRecord]:
     rows = filter_documents(db, docs[-_MAX_FILTERED_DOCUMENTS:].tolist(), filters)
-    return (held_of_row(rows[doc]) for doc in sorted(rows, reverse=True)[:_MAX_DOCUMENTS])
+    return (stored_from_row(rows[doc]) for doc in sorted(rows, reverse=True)[:_MAX_DOCUMENTS])
 
 
 def _searchable_texts(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> Iterator[str]:
@@ -175,7 +177,7 @@ def parse_and_expand(
     index: IndexReader,
     query_text: str,
     langs: Collection[str],
-    filters: Filter,
+    filters: ItemFilter,
     *,
     text_of: TextLoader,
     as_typed: bool = False,
@@ -202,7 +204,7 @@ def parse_and_expand(
     query = parse_query(query_text, langs, complete)
     query = replace(query, expansion_words=tuple(chain(*completions.values())))
     query = add_joined_spellings(index, with_accent_variants(query, langs, index), langs)
-    index.look_up((*query.keys, name_of(hash_title(query_text))))
+    index.prefetch((*query.keys, name_key(hash_title(query_text))))
     unknown = unknown_words(query, index)
     split_compounds = find_split_compounds(db, index, query, langs, unknown[:MAX_CORRECTED_WORDS], text_of)
     unknown = [word for word in unknown if all(word != compound.word for compound in split_compounds)]

@@ -11,7 +11,7 @@ from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues
-from pknd.storage.store.records.remarks import COUNTS
+from pknd.storage.store.records.remarks import IS_RATING_CURRENT
 from pknd.storage.store.rows import select_in
 
 _Rating: TypeAlias = tuple[bytes, int]
@@ -126,7 +126,7 @@ class Ratings:
         if rating_count > _MAX_RATINGS_PER_ITEM:
             self._read_budget -= rating_count
         return self._db.execute(
-            f"SELECT author, value FROM rating WHERE item = :item AND {COUNTS}",  # noqa: S608
+            f"SELECT author, value FROM rating WHERE item = :item AND {IS_RATING_CURRENT}",  # noqa: S608
             {"item": item, **self._time_bounds},
         ).fetchall()
 

@@ -16,9 +16,9 @@ from numpy.typing import NDArray
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
-from pknd.storage.store.index.catalogue import Catalogue, Group
-from pknd.storage.store.index.changes import changes
-from pknd.storage.store.index.index import IndexReader, Totals, collection
+from pknd.storage.store.index.catalogue import Catalogue, DocumentGroup
+from pknd.storage.store.index.changes import index_change_count
+from pknd.storage.store.index.index import IndexReader, IndexTotals, index_totals
 from pknd.storage.store.rows import select_in
 
 _Row: TypeAlias = tuple[int, int, int]
@@ -37,11 +37,11 @@ class ExcludedDocuments:
     """
 
     mask: NDArray[np.bool_]
-    all_totals: Totals | None
-    public_totals: Totals | None
+    all_totals: IndexTotals | None
+    public_totals: IndexTotals | None
     _frequencies: dict[tuple[frozenset[int], bool], int] = field(default_factory=dict)
 
-    def totals(self, *, public_only: bool) -> Totals | None:
+    def totals(self, *, public_only: bool) -> IndexTotals | None:
         return self.public_totals if public_only else self.all_totals
 
     def frequency(self, stems: frozenset[int], index: IndexReader, *, public_only: bool) -> int:
@@ -52,7 +52,7 @@ class ExcludedDocuments:
         cached = self._frequencies.get((stems, public_only))
         if cached is not None:
             return cached
-        docs = index.documents(stems, public_only=public_only)
+        docs = index.documents_with_any(stems, public_only=public_only)
         count = len(docs) - self.count_excluded(docs)
         if len(self._frequencies) < _MAX_CACHED_FREQUENCIES:
             self._frequencies[(stems, public_only)] = count
@@ -81,7 +81,7 @@ class ExclusionCache:
         nothing to exclude, or if too few documents would remain.
         """
         # Not by how many documents there are: an edit need not change that.
-        change_count, cached = changes(db), self._cached
+        change_count, cached = index_change_count(db), self._cached
         if cached is not None and cached[0] is near and cached[1] is withheld and cached[2] == change_count:
             return cached[3]
         excluded = _compute_excluded(db, self._catalogue, near, withheld)
@@ -96,12 +96,12 @@ def _compute_excluded(
     if not withheld and all(author in near for (author,) in authors):
         return None
 
-    def is_from_stranger(group: Group) -> bool:
+    def is_from_stranger(group: DocumentGroup) -> bool:
         return group.author not in near and "/" not in (group.audience or "")
 
     # The catalogue reads only what has changed. Leads alone may have 50,000 documents.
-    public = catalogue.subset(db, lambda group: is_from_stranger(group) and not group.scope)
-    sealed = catalogue.subset(db, lambda group: bool(group.scope) and is_from_stranger(group))
+    public = catalogue.readable_subset(db, lambda group: is_from_stranger(group) and not group.scope)
+    sealed = catalogue.readable_subset(db, lambda group: bool(group.scope) and is_from_stranger(group))
     mask = public.mask | sealed.mask
     public_count, public_length, length = int(public.mask.sum()), public.length, public.length + sealed.length
     withheld_rows = select_in(db, "SELECT doc, length, public FROM document WHERE doc IN", list(withheld))
@@ -113,19 +113,19 @@ def _compute_excluded(
             public_length += is_public * doc_length
     if not mask.any():
         return None
-    all_totals = _subtract_totals(collection(db, public_only=False), int(mask.sum()), length)
-    public_totals = _subtract_totals(collection(db, public_only=True), public_count, public_length)
+    all_totals = _subtract_totals(index_totals(db, public_only=False), int(mask.sum()), length)
+    public_totals = _subtract_totals(index_totals(db, public_only=True), public_count, public_length)
     if max(all_totals.documents, public_totals.documents) < MIN_NEAR_ITEMS:
         return None
     return ExcludedDocuments(mask, _totals_if_enough(all_totals), _totals_if_enough(public_totals))
 
 
-def _totals_if_enough(totals: Totals) -> Totals | None:
+def _totals_if_enough(totals: IndexTotals) -> IndexTotals | None:
     return totals if totals.documents >= MIN_NEAR_ITEMS else None
 
 
-def _subtract_totals(totals: Totals, count: int, length: int) -> Totals:
+def _subtract_totals(totals: IndexTotals, count: int, length: int) -> IndexTotals:
     """Recompute the document count and mean length (`totals`) without `count` documents of a total length."""
     documents = totals.documents - count
     remaining_length = round(totals.mean_length * totals.documents) - length
-    return Totals(documents, remaining_length / documents if documents else 1.0)
+    return IndexTotals(documents, remaining_length / documents if documents else 1.0)

@@ -21,7 +21,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import searchable_words
 from pknd.storage.store.sources.web_pages import web_page_text
 
 FIRST_READ_BYTES = 512 * 1024
@@ -75,16 +75,16 @@ class ItemTextReader:
 
     def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
         item, max_bytes = stored.record.body, ANALYSED_TEXT_BYTES if in_full else FIRST_READ_BYTES
-        if (recognised := recognised_in(db, stored.record)).paragraphs:
+        if (recognised := searchable_words(db, stored.record)).paragraphs:
             return _recognised_text(db, stored, recognised)
         extracted = document_of(stored.record) and document_text(
-            db, stored.rowid, most=0 if in_full else max_bytes
+            db, stored.rowid, max_bytes=0 if in_full else max_bytes
         )
         if extracted and extracted.text:
             # The cut may have taken a part of a character.
             is_truncated = not in_full and len(extracted.text.encode()) > max_bytes - 4
             return self._make_prefix(extracted.text, stored) if is_truncated else extracted.text
-        text = read_text(db, self._files, stored, most=max_bytes)
+        text = read_text(db, self._files, stored, max_bytes=max_bytes)
         if isinstance(item, Item) and has_page(stored.record):
             web_page = None if self._for_peers else web_page_text(db, stored.record)
             combined = (

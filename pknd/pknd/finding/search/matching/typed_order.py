@@ -22,8 +22,12 @@ from pknd.finding.search.matching.exact_matches import as_typed_pattern, item_ha
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.index.term_vectors import passages_of, with_hashes, without_hashes
+from pknd.storage.store.index.scores import RankedMatches
+from pknd.storage.store.index.term_vectors import (
+    documents_missing_phrases,
+    documents_with_phrase,
+    passages_of,
+)
 from pknd.storage.store.records.lookup import StoredRecord
 
 _IN_TEXT_BOOST, _IN_TITLE_BOOST, _WHOLE_TITLE_BOOST = 2.0, 2.5, 5.0
@@ -104,10 +108,10 @@ class WordOrderBooster:
         return boosted
 
     def _title_candidates(self, index: IndexReader) -> Iterator[set[int]]:
-        yield set(index.named(hash_title(self._query.text)))
+        yield set(index.documents_named(hash_title(self._query.text)))
         if self._only_stop_words:
             yield set.intersection(
-                *(set(index.named(hash_title_word(word))) for word in set(self._query.words))
+                *(set(index.documents_named(hash_title_word(word))) for word in set(self._query.words))
             )
 
     def _word_order_candidates(
@@ -120,9 +124,9 @@ class WordOrderBooster:
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
         if not terms:
             return known_docs.union(index.newest_with_hashes(hashes, ["", *index.languages()]))
-        docs = index.with_all(terms)
+        docs = index.documents_with_all(terms)
         if candidates := known_docs.intersection(docs):
-            candidates -= without_hashes(db, [*candidates], [hashes])
+            candidates -= documents_missing_phrases(db, [*candidates], [hashes])
         # Two words are seldom a quotation, and many texts have both.
         if self._has_dashes or not (candidates or len(query.words) == 2):
             others = [
@@ -130,7 +134,7 @@ class WordOrderBooster:
                 for doc in docs[0 if self._has_dashes else -_MAX_EXAMINED_TEXTS :]
                 if doc not in known_docs
             ]
-            candidates.update(with_hashes(db, others, hashes) if others else ())
+            candidates.update(documents_with_phrase(db, others, hashes) if others else ())
         return candidates
 
     def _find_phrase_hits(
@@ -157,7 +161,7 @@ class WordOrderBooster:
     def _score_docs(
         self, db: sqlite3.Connection, index: IndexReader, query: Query, docs: set[int]
     ) -> list[tuple[int, float]]:
-        scores = Matches(db, query, self._statistics, index).scores_of(docs)
+        scores = RankedMatches(db, query, self._statistics, index).scores_of(docs)
         return [(doc, max(score, _MIN_SCORE)) for doc, score in scores.items()]
 
 

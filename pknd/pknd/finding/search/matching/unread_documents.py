@@ -32,11 +32,11 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
 from pknd.storage.store.index.document_texts import DocumentText, document_text, put_text
-from pknd.storage.store.index.doubted_authors import all_doubted
-from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
+from pknd.storage.store.index.doubted_authors import all_doubted_authors
+from pknd.storage.store.index.index import NewDocument, add_documents, update_postings
 from pknd.storage.store.index.postings import IndexedTerms
-from pknd.storage.store.records.lookup import get_row
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.recognised import searchable_words
 
 BATCH_DOCUMENTS = 500
 """Maximum number of documents in one batch."""
@@ -125,12 +125,12 @@ def _load_batch(
         (json.dumps([*docs]), only_these, BATCH_DOCUMENTS),
     )
     documents: list[PendingDocument] = []
-    size, doubted_authors = 0, all_doubted(db)
+    size, doubted_authors = 0, all_doubted_authors(db)
     for doc, outdated, public, is_fully_indexed, is_on_disk in rows.fetchall():
-        stored = get_row(db, doc)
+        stored = get_by_rowid(db, doc)
         if stored is None:
             continue
-        text = read_text(db, files, stored, most=ANALYSED_TEXT_BYTES) if is_on_disk else None
+        text = read_text(db, files, stored, max_bytes=ANALYSED_TEXT_BYTES) if is_on_disk else None
         kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not outdated else None
         earlier_extraction = (
             document_text(db, doc) if kind and not term_vectors.passages_of(db, stored) else None
@@ -143,7 +143,7 @@ def _load_batch(
             and kind.suffixes[0] not in PAGE_LABEL_BY_SUFFIX
         )
         # Each further part of a long scan must not extract the file again.
-        if (recognised := recognised_in(db, stored.record)).parts and (scan := document_text(db, doc)):
+        if (recognised := searchable_words(db, stored.record)).parts and (scan := document_text(db, doc)):
             earlier_extraction, is_final = scan, scan.problem in SCANS
         doubted = stored.record.author in doubted_authors
         documents.append(
@@ -265,17 +265,17 @@ def _compute_change(
 def apply_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> None:
     """Write changes in the caller's transaction, except for documents that have changed meanwhile."""
     valid_changes = _drop_stale_changes(db, changes)
-    change_documents(
+    update_postings(
         db,
         [change.added for change in valid_changes if change.added is not None],
         [(change.document.doc, stem) for change in valid_changes for stem in change.dropped],
-        whole=[
+        full_text_docs=[
             change.document.doc
             for change in valid_changes
             if change.text is not None and not change.is_rewrite
         ],
     )
-    term_vectors.put(
+    term_vectors.put_texts(
         db,
         (
             (change.document.doc, change.document.record, change.text)
@@ -283,7 +283,7 @@ def apply_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> Non
             if not change.is_rewrite
         ),
     )
-    vocabulary.put(
+    vocabulary.put_word_lists(
         db,
         (
             (change.document.doc, change.document.record, change.text.words)
@@ -337,7 +337,7 @@ def _drop_stale_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) 
     return [
         change
         for change in unchanged
-        if recognised_in(db, change.document.record) == change.document.recognised
+        if searchable_words(db, change.document.record) == change.document.recognised
     ]
 
 

@@ -23,8 +23,8 @@ from pknd.finding.search.meaning.vectors import pack_vector, sentence_dtype
 from pknd.finding.search.presenting.plain_passages import markup_stripper
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.embeddings import PASSAGES, QueuedDocument
-from pknd.storage.store.records.lookup import StoredRecord, get_row
+from pknd.storage.store.index.embeddings import PASSAGES_STAGE, QueuedDocument
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.store import Store
 
 PASSAGE_CHARS = 1000
@@ -118,7 +118,7 @@ class _Document:
 async def embed_next_batch(store: Store, model: Model) -> None:
     """Embed the next few documents in the queue, and store their vectors."""
     documents = await asyncio.to_thread(
-        store.read_now, lambda db: _load_next_batch(db, store, model.index.width)
+        store.read_blocking, lambda db: _load_next_batch(db, store, model.index.width)
     )
     while batch := [document for document in documents if not document.vectors][:_SUMMARIES_PER_REQUEST]:
         results = await model.embed([[document.title, document.excerpt] for document in batch])
@@ -127,19 +127,19 @@ async def embed_next_batch(store: Store, model: Model) -> None:
     while batch := [document for document in documents if document.remaining][:_PASSAGES_PER_REQUEST]:
         await _embed_passages(model, batch)
     rows = [(document.queued, b"".join(document.vectors), document.sentences) for document in documents]
-    await store.write(lambda db: embeddings.put(db, rows))
+    await store.write(lambda db: embeddings.put_vectors(db, rows))
 
 
 def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
-    queue = embeddings.waiting(db, _BATCH_DOCUMENTS)
+    queue = embeddings.next_queued(db, _BATCH_DOCUMENTS)
     documents, size = [], 0
     for queued in queue:
         if queued.stage != queue[0].stage or size >= _BATCH_CHARS:
             break
-        stored = get_row(db, queued.doc)
+        stored = get_by_rowid(db, queued.doc)
         if stored is None or not isinstance(item := stored.record.body, Item):
             documents.append(_Document(queued, "", ""))
-        elif queued.stage == PASSAGES:
+        elif queued.stage == PASSAGES_STAGE:
             text = _text_of(db, store, stored, item)
             size += len(text)
             is_only_excerpt = text.split() == item.excerpt.split()
@@ -164,8 +164,8 @@ def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, wi
 
     Nothing is copied if the title changed, since each passage is embedded together with the title.
     """
-    row, vectors, sentences = embeddings.former_of(db, document.queued.doc) or (0, b"", b"")
-    old_version = get_row(db, row)
+    row, vectors, sentences = embeddings.former_embedding(db, document.queued.doc) or (0, b"", b"")
+    old_version = get_by_rowid(db, row)
     if (
         old_version is None
         or not isinstance(old := old_version.record.body, Item)

@@ -31,8 +31,8 @@ from pknd.finding.search.presenting.item_passages import add_section_name
 from pknd.finding.search.presenting.plain_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.records.lookup import Filter, StoredRecord
+from pknd.storage.store.index.scores import RankedMatches
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
 Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
 """Function that turns (document, keyword score) pairs into hits, with phrases and trust applied."""
@@ -85,7 +85,7 @@ class QueryEmbedding:
         hits: Sequence[LocalHit],
         query: Query,
         statistics: Statistics,
-        filters: Filter,
+        filters: ItemFilter,
         *,
         index: IndexReader,
         ranker: Ranker,
@@ -99,7 +99,7 @@ class QueryEmbedding:
         """
         self._cosines, self.score_parts, self._blend = {}, {}, None
         keyword_docs = {hit.stored.rowid for hit in hits}
-        nearest = self._find_nearest(db, Matches(db, query, statistics, index), filters, limit)
+        nearest = self._find_nearest(db, RankedMatches(db, query, statistics, index), filters, limit)
         added = ranker(
             sorted((pair for pair in nearest if pair[0] not in keyword_docs), key=lambda pair: -pair[1])
         )
@@ -245,7 +245,7 @@ class QueryEmbedding:
         return rank.with_text(self.blend_score(db, stored, rank.text))
 
     def _find_nearest(
-        self, db: sqlite3.Connection, matches: Matches, filters: Filter, limit: int
+        self, db: sqlite3.Connection, matches: RankedMatches, filters: ItemFilter, limit: int
     ) -> list[tuple[int, float]]:
         """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
         candidates: dict[int, float] = {}

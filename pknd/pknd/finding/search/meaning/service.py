@@ -21,7 +21,7 @@ from pknd.base.wakeup import Wakeup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.index import collection
+from pknd.storage.store.index.index import index_totals
 from pknd.storage.store.settings import MODEL_OFFERED
 from pknd.storage.store.store import Store
 
@@ -69,7 +69,7 @@ class MeaningSearch:
                     # A user who turns it off again needs no offer.
                     if await self._store.read(MODEL_OFFERED.get) != b"":
                         await self._store.write(partial(MODEL_OFFERED.put, value=b""))
-                elif await self._store.read(embeddings.model_of):
+                elif await self._store.read(embeddings.model_fingerprint):
                     await self._store.write(partial(embeddings.choose_model, fingerprint=None), large=True)
                 await self._setting_changed.wait()
             finally:
@@ -154,7 +154,7 @@ class MeaningSearch:
             return MeaningState(OFF, 0, 0)
         ready = session is not None and session.model is not None
         total, waiting = await self._store.read(
-            lambda db: (collection(db, public_only=False).documents, embeddings.count_waiting(db))
+            lambda db: (index_totals(db, public_only=False).documents, embeddings.count_queued(db))
         )
         if session is None:
             return MeaningState(setting, 0, total)

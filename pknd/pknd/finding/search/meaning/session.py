@@ -89,7 +89,7 @@ class ModelSession:
         """Tell whether the model will be ready soon, since it is only being reloaded, as after a restart."""
         if self._load_finished.is_set() or (self.download is not None and self.download.received):
             return False
-        return await self._store.read(embeddings.model_of) is not None
+        return await self._store.read(embeddings.model_fingerprint) is not None
 
     async def _fetch_model_folder(self) -> Path:
         if self.setting not in PUBLISHED:
@@ -120,10 +120,10 @@ class ModelSession:
 
     async def _run_embedding_loop(self, model: Model) -> None:
         while self._failure is None:
-            await asyncio.to_thread(self._store.read_now, model.index.refresh)
-            if not await self._store.read(embeddings.has_waiting):
+            await asyncio.to_thread(self._store.read_blocking, model.index.refresh)
+            if not await self._store.read(embeddings.has_queued):
                 self.problem, self._backoff = None, _MIN_BACKOFF_SECONDS
-                self._store.changes.tell(Topic.EMBEDDED)
+                self._store.changes.notify(Topic.EMBEDDED)
                 await self._work_wakeup.wait()
             elif await self._has_room():
                 self.problem = None

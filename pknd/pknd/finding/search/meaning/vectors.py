@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.index import collection
+from pknd.storage.store.index.index import index_totals
 
 Floats: TypeAlias = NDArray[np.float32]
 _CANDIDATES_PER_ROUND = (256, 2048, 16384)
@@ -99,7 +99,7 @@ class VectorIndex:
         if not self._is_current(db):
             return
         with self._lock:
-            if self._row_count > collection(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
+            if self._row_count > index_totals(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
                 self._clear()
             docs, signs = [self._docs], [self._signs]
             while rows := embeddings.vectors_after(db, self._last_seq, _READ_BATCH_SIZE):
@@ -114,7 +114,7 @@ class VectorIndex:
 
     def _is_current(self, db: sqlite3.Connection) -> bool:
         """Tell whether the stored vectors are still this model's. The model may change during a query."""
-        return embeddings.model_of(db) == self.fingerprint
+        return embeddings.model_fingerprint(db) == self.fingerprint
 
     def _unpack_vectors(self, blobs: Collection[bytes]) -> Floats:
         return normalise(np.frombuffer(b"".join(blobs), np.int8).reshape(-1, self.width).astype(np.float32))

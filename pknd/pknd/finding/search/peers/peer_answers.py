@@ -29,9 +29,9 @@ from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import StoredRecord, get
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
-from pknd.storage.store.sources.web_pages import counted_web_page
+from pknd.storage.store.sources.web_pages import web_page_stems
 
 
 class PeerHitMerger:
@@ -91,7 +91,7 @@ class PeerHitMerger:
         now: int,
     ) -> dict[Cid, LocalHit]:
         """Return the hits that match the query and may be shown, unless they rank as high already."""
-        stored_by_id = {hit.record.id: stored for hit in hits if (stored := get(db, hit.record.id))}
+        stored_by_id = {hit.record.id: stored for hit in hits if (stored := get_record(db, hit.record.id))}
         obsolete_ids = find_obsolete_ids(
             db, (hit.record for hit in hits if hit.record.id not in stored_by_id)
         )
@@ -191,7 +191,7 @@ class _Scorer:
         scored_record = without_sketch(record) if record.author in self._view.doubted else record
         stems = None if has_page(record) else _sketch_from_text(db, stored, state)
         query = state.multilingual_query or state.query
-        score = text_score(scored_record, query, state.statistics, stems, counted_web_page(db, record))
+        score = text_score(scored_record, query, state.statistics, stems, web_page_stems(db, record))
         if score is None or (stored.rowid and not self._collision_check.is_real_match(db, stored, text_of)):
             return None
         return score + self._order_booster.boost_for(db, stored, text_of)

@@ -24,7 +24,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Filter, get
+from pknd.storage.store.records.lookup import ItemFilter, get_record
 from pknd.storage.store.records.removed_devices import is_void
 
 _SEEN_HASH_DOMAIN = b"pkn query seen 1"
@@ -61,7 +61,7 @@ class AnswerPart:
 def build_ask_message(
     query: Query,
     statistics: Statistics,
-    filters: Filter,
+    filters: ItemFilter,
     budget: Budget,
     request: QueryRequest,
     *,
@@ -189,7 +189,9 @@ async def _resolve_hits(
     if not hits:
         return []
     stored_records = await env.store.read(
-        lambda db: {hit.id: peer_hits.record for hit in hits if (peer_hits := get(db, hit.id)) is not None}
+        lambda db: {
+            hit.id: peer_hits.record for hit in hits if (peer_hits := get_record(db, hit.id)) is not None
+        }
     )
     missing_ids = [hit.id for hit in hits if hit.id not in stored_records]
     fetched = await _fetch_hits(connection, missing_ids, timeout_s) if missing_ids else {}

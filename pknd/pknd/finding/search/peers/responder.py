@@ -22,8 +22,8 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.index.catalogue import Group
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.index.catalogue import DocumentGroup
+from pknd.storage.store.records.lookup import ItemFilter
 
 _MAX_ANSWER_HITS = 50
 
@@ -78,12 +78,12 @@ class Responder:
         has_key = cache(partial(self._sync.may_see, connection))
         leads = view.leads if view.leads and _may_include_leads(view, asker, ask) else {}
 
-        def is_readable(group: Group) -> bool:
+        def is_readable(group: DocumentGroup) -> bool:
             if not group.scope and group.author in leads:
                 return True
             return not (ask.public and group.scope) and has_key(group.scope) and _may_read(view, asker, group)
 
-        subset = self._matcher_factory.catalogue.subset(db, is_readable)
+        subset = self._matcher_factory.catalogue.readable_subset(db, is_readable)
         matcher = self._matcher_factory.for_subset(
             db, subset, cached_text_loader(self._texts.read_text), leads=bool(leads)
         )
@@ -107,7 +107,7 @@ def _build_second_part(
     return trim_to_budget(ordered[: ask.limit], ask)
 
 
-def _may_read(view: PeopleView, asker: AuthorId, group: Group) -> bool:
+def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
     """Tell whether a peer that has their key is answered from some documents."""
     author, audience = group.author, group.audience or ""
     # A former reader has the old key, under which recognised words may still arrive.
@@ -121,7 +121,7 @@ def _may_read(view: PeopleView, asker: AuthorId, group: Group) -> bool:
 
 def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:
     """Find the hits for a peer's query."""
-    filters = Filter(ask.tags, ask.author, ask.kind, ask.since, None, now, authors_tags=True)
+    filters = ItemFilter(ask.tags, ask.author, ask.kind, ask.since, None, now, only_author_tags=True)
     filters = replace(filters, dated_from=ask.dated_from, dated_until=ask.dated_until)
     limit, query_text = min(ask.limit, _MAX_ANSWER_HITS), rebuild_query_text(query_of(ask)[0])
     try:
@@ -141,7 +141,7 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
     )
     stems = {term.word: term.stems for term in parsed_query.query.terms}
     docs_by_correction = {
-        (typo.word, typo.instead): matcher.index.documents(stems[typo.word])
+        (typo.word, typo.instead): matcher.index.documents_with_any(stems[typo.word])
         for typo in parsed_query.corrections
     }
     asker_weight = sum(query_of(ask)[1].weights()) if lead_summary_ids else 0.0

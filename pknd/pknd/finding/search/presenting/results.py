@@ -39,7 +39,7 @@ from pknd.finding.search.presenting.sections import url_fragment
 from pknd.library.reading.item_location import parent_note
 from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of, supplier_name
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, StoredRecord
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from pknd.storage.store.records.places import place_of
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ class QueryState:
     query: Query
     statistics: Statistics
     sent_to_peers: tuple[Query, Statistics] | None
-    filters: Filter
+    filters: ItemFilter
     parsed_query: ParsedQuery
     items_arriving: bool = False
     multilingual_query: Query | None = None

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import MAX_REFUSED_RECORDS
 from pknd.social.circles.legacy.abilities import Ability, known_agents, lacking
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import decode_stored
 
 WARNING_REFUSED = 2000
 """Number of refused records that triggers a warning. About half the limit leaves time to update."""
@@ -87,7 +87,9 @@ def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[A
     """
     query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
     drops = (
-        read_drop(decoded(block)) for one in admins for (block,) in db.execute(query, (DROP, one, circle))
+        read_drop(decode_stored(block))
+        for one in admins
+        for (block,) in db.execute(query, (DROP, one, circle))
     )
     # Older releases write no `owner`, and drop only their user's records.
     return len({cid for drop in drops if drop.owner is not None for cid in drop.record.replaces})

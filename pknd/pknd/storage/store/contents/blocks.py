@@ -22,18 +22,24 @@ from pknd.base import log
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import (
     OriginalChanged,
-    bytes_lost,
-    forget_places_in_lost_originals,
-    lost_original,
+    bytes_in_lost_originals,
+    drop_lost_block_references,
+    lost_original_error,
     own_file_row,
 )
-from pknd.storage.store.contents.own_pieces import Piece, length_of, packed, read_content, unpacked
-from pknd.storage.store.records.lookup import ITS_COPY, SHARES
-from pknd.storage.store.rows import insert_rows, select_found
+from pknd.storage.store.contents.own_pieces import (
+    Piece,
+    content_length,
+    decode_pieces,
+    encode_pieces,
+    read_content,
+)
+from pknd.storage.store.records.lookup import KNOWN_SHARES, RECORD_COPY
+from pknd.storage.store.rows import insert_rows, select_from_values
 
-IN_ROW_BYTES = 64 * 1024
+MAX_IN_ROW_BYTES = 64 * 1024
 """Up to this size SQLite reads a blob faster than the system opens a file."""
-_ROW, _FILE, _OWN_FILE = 0, 1, 2
+_IN_ROW, _IN_FILE, _IN_OWN_FILE = 0, 1, 2
 
 
 @value_class
@@ -61,15 +67,15 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
 
     A file is on disk before its row. It is written here unless another thread has called `BlockFiles.write`.
     """
-    forget_places_in_lost_originals(db, [cid for cid, _, _ in blocks])
-    small = [one for one in blocks if len(one[1]) <= IN_ROW_BYTES]
+    drop_lost_block_references(db, [cid for cid, _, _ in blocks])
+    small = [entry for entry in blocks if len(entry[1]) <= MAX_IN_ROW_BYTES]
     insert_rows(
         db,
         "INSERT INTO block (cid, size, place, data)",
         4,
-        [(cid, len(block), _ROW, block) for cid, block, _ in small],
-        then=f"ON CONFLICT (cid) DO UPDATE SET size = excluded.size, data = excluded.data"
-        f" WHERE place = {_ROW} AND data IS NOT excluded.data",
+        [(cid, len(block), _IN_ROW, block) for cid, block, _ in small],
+        suffix=f"ON CONFLICT (cid) DO UPDATE SET size = excluded.size, data = excluded.data"
+        f" WHERE place = {_IN_ROW} AND data IS NOT excluded.data",
     )
     insert_rows(
         db,
@@ -78,42 +84,46 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
         [(cid, record) for cid, _, record in blocks],
     )
     for cid, block, _ in blocks:
-        if len(block) > IN_ROW_BYTES and (cid in files.spoiled or not has_block(db, cid)):
+        if len(block) > MAX_IN_ROW_BYTES and (cid in files.damaged_cids or not has_block(db, cid)):
             files.write(cid, block)
             db.execute(
-                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)", (cid, len(block), _FILE)
+                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)", (cid, len(block), _IN_FILE)
             )
-        files.spoiled.discard(cid)
+        files.damaged_cids.discard(cid)
 
 
-def put_files(
+def register_block_files(
     db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple[Cid, int]], *, record: int
 ) -> list[Cid]:
     """Register (CID, size) of files from `BlockFiles.adopt`, and return those kept.
 
     The others were deleted as strays meanwhile.
     """
-    kept = []
-    forget_places_in_lost_originals(db, [cid for cid, _ in blocks if files.exists(cid)])
+    registered = []
+    drop_lost_block_references(db, [cid for cid, _ in blocks if files.exists(cid)])
     for cid, size in blocks:
-        if cid in files.spoiled or not has_block(db, cid):
+        if cid in files.damaged_cids or not has_block(db, cid):
             if not files.exists(cid):
                 continue
-            files.spoiled.discard(cid)
-            db.execute("INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)", (cid, size, _FILE))
+            files.damaged_cids.discard(cid)
+            db.execute(
+                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)", (cid, size, _IN_FILE)
+            )
         db.execute("INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", (cid, record))
-        kept.append(cid)
-    return kept
+        registered.append(cid)
+    return registered
 
 
-def use_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> set[Cid]:
+def attach_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> set[Cid]:
     """Attach the blocks that are already held to a record, and return them."""
-    held = {cid for cid in cids if has_block(db, cid)}
-    db.executemany("INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", [(c, record) for c in held])
-    return held
+    stored_cids = {cid for cid in cids if has_block(db, cid)}
+    db.executemany(
+        "INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", [(cid, record) for cid in stored_cids]
+    )
+    return stored_cids
 
 
-def share_blocks(db: sqlite3.Connection, version: Cid, *, record: int) -> None:
+def attach_version_blocks(db: sqlite3.Connection, version: Cid, *, record: int) -> None:
     """Attach another version's blocks to a record with the same content."""
     db.execute(
         "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use"
@@ -122,16 +132,16 @@ def share_blocks(db: sqlite3.Connection, version: Cid, *, record: int) -> None:
     )
 
 
-class HeldBlock(NamedTuple):
+class StoredBlock(NamedTuple):
     """A held block's size, and whether the given record uses it."""
 
     size: int
     is_used: bool
 
 
-def held_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> dict[Cid, HeldBlock]:
+def find_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> dict[Cid, StoredBlock]:
     """Look up which blocks are held, for any record."""
-    held = {}
+    stored = {}
     for cid in cids:
         row = db.execute(
             "SELECT size, EXISTS (SELECT 1 FROM block_use WHERE cid = ?1 AND record = ?2)"
@@ -139,59 +149,72 @@ def held_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> 
             (cid, record),
         ).fetchone()
         if row is not None:
-            held[cid] = HeldBlock(row[0], bool(row[1]))
-    return held
+            stored[cid] = StoredBlock(row[0], bool(row[1]))
+    return stored
 
 
-def count_used(db: sqlite3.Connection, record: int) -> int:
+def count_record_blocks(db: sqlite3.Connection, record: int) -> int:
     """Count a record's held blocks."""
     row = db.execute("SELECT count(*) FROM block_use WHERE record = ?", (record,)).fetchone()
     return int(row[0])
 
 
-def blocks_used(db: sqlite3.Connection, record: int) -> list[Cid]:
+def list_record_blocks(db: sqlite3.Connection, record: int) -> list[Cid]:
     """List a record's held blocks, except those in own files."""
-    found = db.execute(
+    rows = db.execute(
         "SELECT cid FROM block WHERE place <> ? AND cid IN (SELECT cid FROM block_use WHERE record = ?)",
-        (_OWN_FILE, record),
+        (_IN_OWN_FILE, record),
     )
-    return [Cid(cid) for (cid,) in found]
+    return [Cid(cid) for (cid,) in rows]
 
 
-def bytes_used(db: sqlite3.Connection, record: int) -> int:
+def sum_record_bytes(db: sqlite3.Connection, record: int) -> int:
     """Sum the sizes of a record's held blocks, except those in changed or missing own files."""
     row = db.execute(
         "SELECT coalesce(sum(size), 0) FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = ?)",
         (record,),
     ).fetchone()
-    return int(row[0]) - bytes_lost(db, record)
+    return int(row[0]) - bytes_in_lost_originals(db, record)
 
 
-def put_own_file(db: sqlite3.Connection, own: OwnFile, *, record: int) -> None:
+def put_own_file(db: sqlite3.Connection, own_file: OwnFile, *, record: int) -> None:
     """Reference an own file's chunks in place, replacing references to earlier files with them."""
     cursor = db.execute(
         "INSERT INTO own_file (path, size, mtime_ns, key, pieces) VALUES (?, ?, ?, ?, ?)",
-        (os.fsencode(own.path), own.size, own.mtime_ns, own.key, packed(own.pieces)),
+        (
+            os.fsencode(own_file.path),
+            own_file.size,
+            own_file.mtime_ns,
+            own_file.key,
+            encode_pieces(own_file.pieces),
+        ),
     )
-    length = length_of(own.pieces, own.size)
-    step = BLOCK_BYTES if own.key is None else SEALED_CHUNK_BYTES
-    seal = 0 if own.key is None else BLOCK_BYTES - SEALED_CHUNK_BYTES
+    length = content_length(own_file.pieces, own_file.size)
+    chunk_bytes = BLOCK_BYTES if own_file.key is None else SEALED_CHUNK_BYTES
+    seal_overhead = 0 if own_file.key is None else BLOCK_BYTES - SEALED_CHUNK_BYTES
     db.executemany(
         "INSERT INTO block (cid, size, place, own_file, position) VALUES (?, ?, ?, ?, ?) ON CONFLICT (cid)"
         " DO UPDATE SET own_file = excluded.own_file, position = excluded.position"
         " WHERE place = excluded.place",
         [
-            (cid, min(step, length - number * step) + seal, _OWN_FILE, cursor.lastrowid, number)
-            for number, cid in enumerate(own.chunks)
+            (
+                cid,
+                min(chunk_bytes, length - number * chunk_bytes) + seal_overhead,
+                _IN_OWN_FILE,
+                cursor.lastrowid,
+                number,
+            )
+            for number, cid in enumerate(own_file.chunks)
         ],
     )
     db.executemany(
-        "INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", [(cid, record) for cid in own.chunks]
+        "INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)",
+        [(cid, record) for cid in own_file.chunks],
     )
     db.execute(
         "DELETE FROM own_file WHERE path = ? AND NOT EXISTS"
         " (SELECT 1 FROM block WHERE block.own_file = own_file.rowid)",
-        (os.fsencode(own.path),),
+        (os.fsencode(own_file.path),),
     )
 
 
@@ -203,7 +226,7 @@ def set_complete(db: sqlite3.Connection, record: int) -> None:
 def is_complete(db: sqlite3.Connection, record: int) -> bool:
     """Tell whether a record's whole payload is readable. An own file must be unchanged."""
     row = db.execute("SELECT complete FROM payload WHERE record = ?", (record,)).fetchone()
-    return row is not None and bool(row[0]) and lost_original(db, record) is None
+    return row is not None and bool(row[0]) and lost_original_error(db, record) is None
 
 
 def has_block(db: sqlite3.Connection, cid: Cid) -> bool:
@@ -216,18 +239,18 @@ def block_size(db: sqlite3.Connection, cid: Cid) -> int | None:
     return None if row is None else int(row[0])
 
 
-def is_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
+def is_in_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
     """Tell whether a block is in an own file."""
     row = db.execute("SELECT place FROM block WHERE cid = ?", (cid,)).fetchone()
-    return row is not None and row[0] == _OWN_FILE
+    return row is not None and row[0] == _IN_OWN_FILE
 
 
-def unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
+def read_unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
     """Read a stored block without checking it for damage. Return None for one in an own file."""
     row = db.execute(
-        "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _OWN_FILE)
+        "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _IN_OWN_FILE)
     ).fetchone()
-    return None if row is None else bytes(row[1]) if row[0] == _ROW else files.read(cid)
+    return None if row is None else bytes(row[1]) if row[0] == _IN_ROW else files.read(cid)
 
 
 def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
@@ -239,20 +262,22 @@ def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | No
     if row is None:
         return None
     place, data, own_file, position = row
-    if place != _OWN_FILE:
-        block = bytes(data) if place == _ROW else files.read(cid)
+    if place != _IN_OWN_FILE:
+        block = bytes(data) if place == _IN_ROW else files.read(cid)
         if block is not None and matches(cid, block):
-            files.spoiled.discard(cid)
+            files.damaged_cids.discard(cid)
             return block
-        if cid not in files.spoiled and (place == _ROW or files.are_there):
-            files.spoiled.add(cid)
+        if cid not in files.damaged_cids and (place == _IN_ROW or files.folder_exists):
+            files.damaged_cids.add(cid)
             log.event("store.block_lost", LogLevel.WARNING, cid=cid_text(cid), spoiled=block is not None)
         return None
     path, size, mtime_ns, key, pieces = own_file_row(db, own_file)
-    return read_own_file(Path(os.fsdecode(path)), size, mtime_ns, key, position, cid, pieces=unpacked(pieces))
+    return read_own_file_chunk(
+        Path(os.fsdecode(path)), size, mtime_ns, key, position, cid, pieces=decode_pieces(pieces)
+    )
 
 
-def read_own_file(
+def read_own_file_chunk(
     path: Path,
     size: int,
     mtime_ns: int,
@@ -263,20 +288,23 @@ def read_own_file(
     pieces: Sequence[Piece] = (),
 ) -> bytes:
     """Read chunk `position` of an own file's content. Raises OriginalChanged if the file differs."""
-    step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
+    chunk_bytes = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     try:
         # Do not block, since the path may now be a pipe.
         descriptor = system.open_descriptor(path)
         try:
-            about = os.fstat(descriptor)
-            if not stat.S_ISREG(about.st_mode) or (about.st_size, about.st_mtime_ns) != (size, mtime_ns):
+            file_stat = os.fstat(descriptor)
+            if not stat.S_ISREG(file_stat.st_mode) or (file_stat.st_size, file_stat.st_mtime_ns) != (
+                size,
+                mtime_ns,
+            ):
                 raise OriginalChanged(path, "was changed")
-            part = read_content(descriptor, pieces, position * step, step)
+            plaintext = read_content(descriptor, pieces, position * chunk_bytes, chunk_bytes)
         finally:
             os.close(descriptor)
     except OSError as error:
         raise OriginalChanged(path, f"cannot be read any more ({error.strerror})") from error
-    block = part if key is None else seal_chunk(key, position, part)
+    block = plaintext if key is None else seal_chunk(key, position, plaintext)
     if not matches(cid, block):
         raise OriginalChanged(path, "was changed")
     return block
@@ -284,45 +312,45 @@ def read_own_file(
 
 COPY_SCOPE = b"\x01"
 """Stands for the scope of a copy from beyond the horizon. Strangers must not learn what the user opened."""
-_SCOPE = (
-    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {ITS_COPY}"  # noqa: S608
-    f" AND record.scope = x'' AND NOT EXISTS ({SHARES} AND +share.scope = x'')), record.scope)"
+_SCOPE_SQL = (
+    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {RECORD_COPY}"  # noqa: S608
+    f" AND record.scope = x'' AND NOT EXISTS ({KNOWN_SHARES} AND +share.scope = x'')), record.scope)"
 )
 """SQL for a record's scope. A lapsed copy gets one that no peer has."""
 
 
-def scopes_using(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
+def scopes_using_block(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
     """Return the scopes that use a block. A reader of any of them may have it."""
-    found = db.execute(
-        f"SELECT DISTINCT {_SCOPE} FROM block_use JOIN record ON record.rowid = block_use.record"  # noqa: S608
+    rows = db.execute(
+        f"SELECT DISTINCT {_SCOPE_SQL} FROM block_use JOIN record ON record.rowid = block_use.record"  # noqa: S608
         " WHERE block_use.cid = ?",
         (cid,),
     )
-    return {scope for (scope,) in found}
+    return {scope for (scope,) in rows}
 
 
-def uses_in_rows(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid, int, bytes]]:
+def list_in_row_block_uses(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid, int, bytes]]:
     """List (CID, size, scope) for each use of the given blocks that are in the database."""
-    return select_found(
+    return select_from_values(
         db,
-        f"SELECT DISTINCT block.cid, size, {_SCOPE} FROM found CROSS JOIN block ON block.cid = column1"  # noqa: S608
+        f"SELECT DISTINCT block.cid, size, {_SCOPE_SQL} FROM found CROSS JOIN block ON block.cid = column1"  # noqa: S608
         " CROSS JOIN block_use ON block_use.cid = block.cid"
         " CROSS JOIN record ON record.rowid = block_use.record WHERE +place = ?",
         [(cid,) for cid in cids],
-        _ROW,
+        _IN_ROW,
     )
 
 
 def put_payloads(db: sqlite3.Connection, files: BlockFiles, payloads: Mapping[Cid, bytes]) -> list[int]:
     """Keep verified payloads of one block, by record id. Return the rows of the records still held."""
-    found = select_found(
+    targets = select_from_values(
         db,
         "SELECT id, cid, record FROM found CROSS JOIN record ON id = column1"
         " CROSS JOIN payload ON record = record.rowid",
         [(record,) for record in payloads],
     )
-    put_blocks(db, files, [(cid, payloads[record], row) for record, cid, row in found])
-    rows = [row for _, _, row in found]
+    put_blocks(db, files, [(cid, payloads[record], row) for record, cid, row in targets])
+    rows = [row for _, _, row in targets]
     db.execute(
         "UPDATE payload SET complete = 1 WHERE record IN (SELECT value FROM json_each(?))",
         (json.dumps(rows),),

@@ -16,13 +16,13 @@ from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
 from pknd.storage.store.records.late_versions import IS_LATE
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
-Copies: TypeAlias = dict[tuple[AuthorId, DeviceId], int]
+CopyHolders: TypeAlias = dict[tuple[AuthorId, DeviceId], int]
 """The devices that have a file, each with the time at which it said so."""
 
 
-class Content(NamedTuple):
+class CircleContent(NamedTuple):
     """The payload of one version in a circle."""
 
     row: int
@@ -32,7 +32,7 @@ class Content(NamedTuple):
     is_head: bool
     payload: Cid
     size: int
-    is_here: bool
+    is_stored: bool
 
 
 _FROM_RECORDS = "record INDEXED BY record_in_circle CROSS JOIN payload ON payload.record = record.rowid"
@@ -42,45 +42,49 @@ _FROM_PAYLOADS = (
 )
 
 
-def files_in(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
+def list_circle_files(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
     """List all versions of the files in some circles."""
-    return _contents(db, circles, f"{_FROM_RECORDS} WHERE kind = 'file'", files=True)
+    return _select_contents(db, circles, f"{_FROM_RECORDS} WHERE kind = 'file'", files=True)
 
 
-def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
+def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
     """List the texts that are not here, old versions too."""
-    return _contents(db, circles, f"{_FROM_PAYLOADS} WHERE NOT complete", files=False)
+    return _select_contents(db, circles, f"{_FROM_PAYLOADS} WHERE NOT complete", files=False)
 
 
-def stated_copies(db: sqlite3.Connection, *, now: int, of: Cid | None = None) -> dict[Cid, Copies]:
-    """Read what devices have said of their copies, by version; with `of`, of that version at least."""
+def read_copy_holders(
+    db: sqlite3.Connection, *, now: int, for_version: Cid | None = None
+) -> dict[Cid, CopyHolders]:
+    """Read what devices have said of their copies, by version; with `for_version`, of that version at
+    least.
+    """
     rows = db.execute(
         "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"  # noqa: S608
         f" AND (expires IS NULL OR expires > ?) AND (?4 IS NULL OR ?4 IN {NAMED_IDS}) ORDER BY time, id",
-        (KIND, now + MAX_AHEAD_MS, now, of),
+        (KIND, now + MAX_AHEAD_MS, now, for_version),
     )
-    found: dict[Cid, Copies] = defaultdict(dict)
-    for record in (decoded(block) for (block,) in rows):
-        for version, is_held in read_copies(record).items():
-            if is_held:
-                found[version][record.author, record.by] = record.time
+    holders: dict[Cid, CopyHolders] = defaultdict(dict)
+    for record in (decode_stored(block) for (block,) in rows):
+        for version, has_copy in read_copies(record).items():
+            if has_copy:
+                holders[version][record.author, record.by] = record.time
             else:
-                found[version].pop((record.author, record.by), None)
-    return found
+                holders[version].pop((record.author, record.by), None)
+    return holders
 
 
-def _contents(
-    db: sqlite3.Connection, circles: Collection[str], rows: str, *values: object, files: bool
-) -> list[Content]:
-    found = db.execute(
+def _select_contents(
+    db: sqlite3.Connection, circles: Collection[str], from_sql: str, *values: object, files: bool
+) -> list[CircleContent]:
+    rows = db.execute(
         "SELECT record.rowid, id, author, audience, head, cid, size, complete,"  # noqa: S608
-        f" CASE kind WHEN 'file' THEN block END FROM {rows} AND instr(audience, '/')"
+        f" CASE kind WHEN 'file' THEN block END FROM {from_sql} AND instr(audience, '/')"
         f" AND audience IN ({','.join('?' * len(circles))}) AND (+shown OR {IS_LATE})",
         (*values, *circles),
     )
-    return [Content(*row) for *row, block in found if _is_file(block) == files]
+    return [CircleContent(*row) for *row, block in rows if _is_file(block) == files]
 
 
 def _is_file(block: bytes | None) -> bool:
-    item = None if block is None else decoded(block).body
+    item = None if block is None else decode_stored(block).body
     return isinstance(item, Item) and item.payload is not None and not is_text(item.payload)

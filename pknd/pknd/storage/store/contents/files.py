@@ -15,18 +15,18 @@ from pathlib import Path
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
 from pkn_system import system
 from pknd.base.disk import replace_file
-from pknd.storage.store.contents.partials import PartialFile, Partials
+from pknd.storage.store.contents.partials import PartialBlocks, PartialFile
 
-_UNFINISHED = "unfinished"
-_PARTIAL = "partial"
-_SYNCS_AT_ONCE = 4
+_UNFINISHED_FOLDER = "unfinished"
+_PARTIAL_FOLDER = "partial"
+_SYNC_THREADS = 4
 """Four parallel syncs measured three times as fast as serial ones."""
 
-_WARM_FILES = 64
+_MAX_CACHED_FILES = 64
 """Newest blocks left in the page cache. These 64 MiB are some seconds of transfer."""
 
 
-_UNREADABLE = {errno.EIO, errno.EBADMSG, getattr(errno, "EUCLEAN", errno.EIO)}
+_UNREADABLE_ERRNOS = {errno.EIO, errno.EBADMSG, getattr(errno, "EUCLEAN", errno.EIO)}
 """Error numbers for bad sectors and file system damage."""
 
 
@@ -35,15 +35,15 @@ class BlockFiles:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self.partials = Partials(folder / _PARTIAL)
+        self.partials = PartialBlocks(folder / _PARTIAL_FOLDER)
         self._lock = threading.Lock()
-        self._syncing: ThreadPoolExecutor | None = None
-        self._warm: deque[Cid] = deque()
-        self.spoiled: set[Cid] = set()
+        self._sync_pool: ThreadPoolExecutor | None = None
+        self._cached_cids: deque[Cid] = deque()
+        self.damaged_cids: set[Cid] = set()
         """Blocks found lost or damaged in this run, in files or the database, until they are replaced."""
 
     @property
-    def are_there(self) -> bool:
+    def folder_exists(self) -> bool:
         """Whether the folder exists. Its volume may be unmounted."""
         return self._folder.is_dir()
 
@@ -62,48 +62,48 @@ class BlockFiles:
         """
         path = self.path(cid)
         if path.exists() and self.read(cid) == block:
-            self.spoiled.discard(cid)
+            self.damaged_cids.discard(cid)
             return
-        unfinished = self._folder / _UNFINISHED
+        unfinished = self._folder / _UNFINISHED_FOLDER
         unfinished.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not path.parent.exists():
             path.parent.mkdir(mode=0o700, exist_ok=True)
             system.sync_path(self._folder)
         replace_file(path, block, part=unfinished / f"{path.name}.{threading.get_ident()}")
-        self.spoiled.discard(cid)
+        self.damaged_cids.discard(cid)
 
-    def sync(self, block: PartialFile) -> Future[None]:
+    def start_sync(self, block: PartialFile) -> Future[None]:
         """Start syncing a complete block. The future may raise OSError."""
-        return self._threads.submit(block.sync)
+        return self._executor.submit(block.sync)
 
-    def adopt(self, blocks: Sequence[tuple[Cid, PartialFile]]) -> None:
+    def move_into_place(self, blocks: Sequence[tuple[Cid, PartialFile]]) -> None:
         """Durably rename verified and synced blocks into place.
 
         A batch costs little more than one, since the file system commits it together. Files that
-        `Partials.remove_all` deleted are skipped. Raises OSError, as on a full disk.
+        `PartialBlocks.remove_all` deleted are skipped. Raises OSError, as on a full disk.
         """
         folders = {self.path(cid).parent for cid, _ in blocks}
-        new = [folder for folder in folders if not folder.exists()]
-        for folder in new:
+        new_folders = [folder for folder in folders if not folder.exists()]
+        for folder in new_folders:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for cid, block in blocks:
             with contextlib.suppress(FileNotFoundError):
                 system.rename(block.path, self.path(cid))
-        list(self._threads.map(system.sync_path, (*folders, *([self._folder] if new else []))))
-        self._forget(cid for cid, _ in blocks)
+        list(self._executor.map(system.sync_path, (*folders, *([self._folder] if new_folders else []))))
+        self._evict_from_page_cache(cid for cid, _ in blocks)
 
     @property
-    def _threads(self) -> ThreadPoolExecutor:
+    def _executor(self) -> ThreadPoolExecutor:
         with self._lock:
-            if self._syncing is None:
-                self._syncing = ThreadPoolExecutor(_SYNCS_AT_ONCE, "pkn-sync")
-            return self._syncing
+            if self._sync_pool is None:
+                self._sync_pool = ThreadPoolExecutor(_SYNC_THREADS, "pkn-sync")
+            return self._sync_pool
 
-    def _forget(self, came: Iterable[Cid]) -> None:
+    def _evict_from_page_cache(self, received: Iterable[Cid]) -> None:
         """Drop all but the newest blocks from the page cache, so that a large download cannot flush it."""
         with self._lock:
-            self._warm.extend(came)
-            old = [self._warm.popleft() for _ in range(len(self._warm) - _WARM_FILES)]
+            self._cached_cids.extend(received)
+            old = [self._cached_cids.popleft() for _ in range(len(self._cached_cids) - _MAX_CACHED_FILES)]
         for cid in old:
             with contextlib.suppress(OSError):
                 descriptor = system.open_descriptor(self.path(cid))
@@ -119,7 +119,7 @@ class BlockFiles:
         except FileNotFoundError:
             return None
         except OSError as error:
-            if error.errno not in _UNREADABLE:
+            if error.errno not in _UNREADABLE_ERRNOS:
                 raise
             return None
 
@@ -137,7 +137,7 @@ class BlockFiles:
         for folder in folders:
             system.sync_path(folder)
 
-    def held(self) -> Iterator[Cid]:
+    def stored_cids(self) -> Iterator[Cid]:
         """Yield the blocks that have a file, skipping other names."""
         for path in self._folder.glob("??/*"):
             with contextlib.suppress(BadId):
@@ -145,19 +145,19 @@ class BlockFiles:
 
     def close(self) -> None:
         """Stop the sync threads."""
-        if self._syncing is not None:
-            self._syncing.shutdown()
+        if self._sync_pool is not None:
+            self._sync_pool.shutdown()
 
     def remove_unfinished(self) -> None:
         """Delete leftovers of an interrupted run. Call this before any write."""
-        for path in (self._folder / _UNFINISHED).glob("*"):
+        for path in (self._folder / _UNFINISHED_FOLDER).glob("*"):
             if path.is_dir() and not path.is_symlink():
                 shutil.rmtree(path, ignore_errors=True)
             else:
                 system.delete(path)
 
-    def new_folder(self, name: str) -> Path:
+    def make_temporary_folder(self, name: str) -> Path:
         """Make a temporary folder on the blocks' volume. The next start deletes it."""
-        folder = self._folder / _UNFINISHED / name
+        folder = self._folder / _UNFINISHED_FOLDER / name
         folder.mkdir(mode=0o700, parents=True)
         return system.long_path(folder)

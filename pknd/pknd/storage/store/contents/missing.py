@@ -13,7 +13,10 @@ from pknd.storage.store.settings import OWNER_SQL
 
 
 class MissingContent(NamedTuple):
-    """`id` is the record's, and `cid` that of the payload's first block. `is_begun`: some block is here."""
+    """`id` is the record's, and `cid` that of the payload's first block.
+
+    `is_partly_stored`: some block is here.
+    """
 
     row: int
     id: Cid
@@ -21,14 +24,14 @@ class MissingContent(NamedTuple):
     signer: DeviceId
     cid: Cid
     size: int
-    is_begun: bool
+    is_partly_stored: bool
 
 
 def missing_contents(
     db: sqlite3.Connection, rows: Collection[int], *, short_bytes: int = 0
 ) -> Iterator[MissingContent]:
     """Describe some rows. Own ones come first, then short ones, and the newest of each."""
-    found = db.execute(
+    matching_rows = db.execute(
         "SELECT record.rowid, record.id, author, signer, cid, size,"  # noqa: S608
         " EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid)"
         " FROM json_each(:rows) CROSS JOIN payload ON payload.record = value"
@@ -36,10 +39,10 @@ def missing_contents(
         f" ORDER BY author IS NOT {OWNER_SQL}, size > :short, time DESC",
         {"rows": json.dumps(sorted(rows)), "short": short_bytes},
     )
-    return map(MissingContent._make, found)
+    return map(MissingContent._make, matching_rows)
 
 
-def missing_rows(db: sqlite3.Connection) -> list[int]:
+def missing_content_rows(db: sqlite3.Connection) -> list[int]:
     """List the rows of all versions without content, from indexes alone. No lead's is fetched unasked."""
     rows = db.execute(
         "SELECT record FROM payload WHERE NOT complete AND +record NOT IN"
@@ -48,6 +51,6 @@ def missing_rows(db: sqlite3.Connection) -> list[int]:
     return [row for (row,) in rows]
 
 
-def missing_rows_of(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> list[int]:
+def missing_rows_by_authors(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> list[int]:
     query = "SELECT record FROM record CROSS JOIN payload ON record = record.rowid WHERE NOT complete"
     return [row for author in authors for (row,) in db.execute(f"{query} AND author = ?", (author,))]

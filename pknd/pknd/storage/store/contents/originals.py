@@ -38,15 +38,15 @@ def own_file_row(db: sqlite3.Connection, number: int) -> OwnFileRow:
     return OwnFileRow(*columns)
 
 
-def lost_original(db: sqlite3.Connection, record: int) -> OriginalChanged | None:
+def lost_original_error(db: sqlite3.Connection, record: int) -> OriginalChanged | None:
     """Return the error for a record's changed or missing original, if any.
 
     The reference stays, since an unplugged disk may return.
     """
-    return next((found for _, found in lost_own_files(db, record)), None)
+    return next((error for _, error in lost_own_files(db, record)), None)
 
 
-def bytes_lost(db: sqlite3.Connection, record: int) -> int:
+def bytes_in_lost_originals(db: sqlite3.Connection, record: int) -> int:
     """Sum the sizes of a record's blocks in changed or missing originals."""
     return sum(
         db.execute(
@@ -58,7 +58,7 @@ def bytes_lost(db: sqlite3.Connection, record: int) -> int:
     )
 
 
-def forget_places_in_lost_originals(db: sqlite3.Connection, cids: Sequence[Cid]) -> None:
+def drop_lost_block_references(db: sqlite3.Connection, cids: Sequence[Cid]) -> None:
     """Drop references into lost originals for blocks that were received again.
 
     Other references stay, since the file may return.
@@ -76,16 +76,16 @@ def forget_places_in_lost_originals(db: sqlite3.Connection, cids: Sequence[Cid])
 
 def cids_of_lost_originals(db: sqlite3.Connection, cids: Iterable[Cid]) -> set[Cid]:
     """Return the given blocks that are in changed or missing originals."""
-    parts: dict[int, set[Cid]] = {}
+    cids_by_file: dict[int, set[Cid]] = {}
     for cid in cids:
         row = db.execute("SELECT own_file FROM block WHERE cid = ?", (cid,)).fetchone()
         if row is not None and row[0] is not None:
-            parts.setdefault(row[0], set()).add(cid)
+            cids_by_file.setdefault(row[0], set()).add(cid)
     lost = set()
-    for own_file, found in parts.items():
+    for own_file, file_cids in cids_by_file.items():
         row = db.execute("SELECT path, size, mtime_ns FROM own_file WHERE rowid = ?", (own_file,)).fetchone()
-        if row is None or _lost(*row) is not None:
-            lost |= found
+        if row is None or _check_original(*row) is not None:
+            lost |= file_cids
     return lost
 
 
@@ -93,23 +93,23 @@ def lost_own_files(db: sqlite3.Connection, record: int) -> Iterator[tuple[int, O
     """Yield row and error for each changed or missing original of a record."""
     if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
         return
-    found = db.execute(
+    rows = db.execute(
         "SELECT rowid, path, size, mtime_ns FROM own_file WHERE rowid IN (SELECT block.own_file"
         " FROM block_use JOIN block ON block.cid = block_use.cid"
         " WHERE block_use.record = ?)",
         (record,),
     ).fetchall()
-    for own_file, *about in found:
-        if (lost := _lost(*about)) is not None:
-            yield own_file, lost
+    for own_file, *columns in rows:
+        if (error := _check_original(*columns)) is not None:
+            yield own_file, error
 
 
-def _lost(path_bytes: bytes, size: int, mtime_ns: int) -> OriginalChanged | None:
+def _check_original(path_bytes: bytes, size: int, mtime_ns: int) -> OriginalChanged | None:
     path = Path(os.fsdecode(path_bytes))
     try:
-        about = path.stat()
+        file_stat = path.stat()
     except OSError as error:
         return OriginalChanged(path, f"cannot be read any more ({error.strerror})")
-    if not stat.S_ISREG(about.st_mode) or (about.st_size, about.st_mtime_ns) != (size, mtime_ns):
+    if not stat.S_ISREG(file_stat.st_mode) or (file_stat.st_size, file_stat.st_mtime_ns) != (size, mtime_ns):
         return OriginalChanged(path, "was changed")
     return None

@@ -14,14 +14,14 @@ from pkn_system import system
 Piece = tuple[int, int] | bytes | int
 
 
-def packed(pieces: Sequence[Piece]) -> str | None:
+def encode_pieces(pieces: Sequence[Piece]) -> str | None:
     """Return pieces as the database keeps them."""
     if not pieces:
         return None
     return json.dumps([piece.hex() if isinstance(piece, bytes) else piece for piece in pieces])
 
 
-def unpacked(text: str | None) -> tuple[Piece, ...]:
+def decode_pieces(text: str | None) -> tuple[Piece, ...]:
     if text is None:
         return ()
     return tuple(
@@ -30,30 +30,30 @@ def unpacked(text: str | None) -> tuple[Piece, ...]:
     )
 
 
-def length_of(pieces: Sequence[Piece], size: int) -> int:
+def content_length(pieces: Sequence[Piece], size: int) -> int:
     """Return the length of the content of a file with `size` bytes."""
-    return sum(map(_length, pieces)) if pieces else size
+    return sum(map(_piece_length, pieces)) if pieces else size
 
 
 def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: int) -> bytes:
     """Read a range of the content. The result is short at its end, or if the file shrank."""
     if not pieces:
         return system.read_at(descriptor, count, begin)
-    found = []
-    at, end = 0, begin + count
+    parts = []
+    offset, end = 0, begin + count
     for piece in pieces:
-        length = _length(piece)
-        first, last = max(begin - at, 0), min(end - at, length)
+        length = _piece_length(piece)
+        first, last = max(begin - offset, 0), min(end - offset, length)
         if first < last:
             if isinstance(piece, tuple):
-                found.append(system.read_at(descriptor, last - first, piece[0] + first))
+                parts.append(system.read_at(descriptor, last - first, piece[0] + first))
             else:
-                found.append(bytes(last - first) if isinstance(piece, int) else piece[first:last])
-        at += length
-    return b"".join(found)
+                parts.append(bytes(last - first) if isinstance(piece, int) else piece[first:last])
+        offset += length
+    return b"".join(parts)
 
 
-def _length(piece: Piece) -> int:
+def _piece_length(piece: Piece) -> int:
     if isinstance(piece, tuple):
         return piece[1] - piece[0]
     return piece if isinstance(piece, int) else len(piece)

@@ -17,35 +17,35 @@ from pkn_system import system
 
 _MAX_FILES = 64
 """Each is at most a block of 1 MiB; the oldest go first."""
-_WORTH_BYTES = 64 * 1024
+_MIN_KEPT_BYTES = 64 * 1024
 """Smaller parts are cheaper to fetch again."""
 _READ_BYTES = 256 * 1024
-_NONE = -1
+_NO_DESCRIPTOR = -1
 
 
-class Partials:
+class PartialBlocks:
     """A folder of partial blocks. Methods block and are thread-safe."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._lock = threading.Lock()
-        self._open: set[Path] = set()
+        self._open_paths: set[Path] = set()
 
-    def open(self, cid: Cid, *, most_bytes: int) -> PartialFile:
+    def open(self, cid: Cid, *, max_bytes: int) -> PartialFile:
         """Reserve a block's partial file. `begin` reads it."""
         name = cid_text(cid)
         with self._lock:
             number, path = 0, self._folder / name
             # Two items may have a block in common, and be fetched at the same time.
-            while path in self._open:
+            while path in self._open_paths:
                 number, path = number + 1, self._folder / f"{name}.{number}"
-            self._open.add(path)
-        return PartialFile(path, most_bytes, self._closed)
+            self._open_paths.add(path)
+        return PartialFile(path, max_bytes, self._on_file_closed)
 
     def trim(self) -> None:
         """Delete the oldest idle files beyond the limit."""
         with contextlib.suppress(OSError):
-            for path in self._idle()[:-_MAX_FILES]:
+            for path in self._idle_files()[:-_MAX_FILES]:
                 system.delete(path)
 
     def remove_all(self) -> None:
@@ -56,63 +56,63 @@ class Partials:
         for path in self._folder.glob("*"):
             system.delete(path)
 
-    def _idle(self) -> list[Path]:
+    def _idle_files(self) -> list[Path]:
         with self._lock:
-            found = [path for path in self._folder.glob("*") if path not in self._open]
-        return sorted(found, key=lambda path: path.stat().st_mtime_ns)
+            paths = [path for path in self._folder.glob("*") if path not in self._open_paths]
+        return sorted(paths, key=lambda path: path.stat().st_mtime_ns)
 
-    def _closed(self, path: Path) -> None:
+    def _on_file_closed(self, path: Path) -> None:
         with self._lock:
-            self._open.discard(path)
+            self._open_paths.discard(path)
 
 
 class PartialFile:
     """A block being received (a `Receiving`), which the caller must `close`.
 
-    `length` counts all its bytes, and `had` those from an earlier transfer.
+    `length` counts all its bytes, and `resumed_bytes` those from an earlier transfer.
     """
 
-    def __init__(self, path: Path, most_bytes: int, closed: Callable[[Path], None]) -> None:
+    def __init__(self, path: Path, max_bytes: int, on_closed: Callable[[Path], None]) -> None:
         self.path = path
         self.length = 0
-        self.had = 0
-        self._most_bytes = most_bytes
+        self.resumed_bytes = 0
+        self._max_bytes = max_bytes
         self._digest = sha256()
-        self._on_closed = closed
-        self._descriptor = _NONE
-        self._closing = threading.Lock()
+        self._on_closed = on_closed
+        self._descriptor = _NO_DESCRIPTOR
+        self._close_lock = threading.Lock()
         self._is_closed = False
 
     def begin(self) -> None:
         """Open and hash the file, clearing it if it exceeds the block's size. Raises OSError."""
         try:
-            self._descriptor = self._opened()
+            self._descriptor = self._open_descriptor()
         except FileNotFoundError:
             self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self._descriptor = self._opened()
+            self._descriptor = self._open_descriptor()
         while piece := os.read(self._descriptor, _READ_BYTES):
             self.length += len(piece)
-            if self.length > self._most_bytes:
+            if self.length > self._max_bytes:
                 self.clear()
                 break
             self._digest.update(piece)
-        self.had = self.length
+        self.resumed_bytes = self.length
 
-    def _opened(self) -> int:
+    def _open_descriptor(self) -> int:
         return system.open_descriptor(self.path, os.O_RDWR | os.O_CREAT)
 
-    def take(self, piece: memoryview) -> None:
+    def append(self, piece: memoryview) -> None:
         """Append bytes. On OSError the earlier ones stay."""
         self._digest.update(piece)
-        done = 0
+        written = 0
         try:
-            while done < len(piece):
-                done += os.write(self._descriptor, piece[done:])
+            while written < len(piece):
+                written += os.write(self._descriptor, piece[written:])
         except OSError:
             # The digest is now ahead of the file, so this object must not be reused.
             os.ftruncate(self._descriptor, self.length)
             raise
-        self.length += done
+        self.length += written
 
     def clear(self) -> None:
         os.ftruncate(self._descriptor, 0)
@@ -120,7 +120,7 @@ class PartialFile:
         self.length = 0
         self._digest = sha256()
 
-    def is_block(self, cid: Cid) -> bool:
+    def matches_cid(self, cid: Cid) -> bool:
         return self._digest.digest() == cid_digest(cid)
 
     def end(self) -> None:
@@ -132,14 +132,14 @@ class PartialFile:
 
     def close(self, *, keep: bool = True) -> None:
         """Close the file, keeping it if it is large enough. This is idempotent and thread-safe."""
-        with self._closing:
+        with self._close_lock:
             if self._is_closed:
                 # Another transfer may be using this name by now.
                 return
             self._is_closed = True
-            descriptor, self._descriptor = self._descriptor, _NONE
-        if descriptor != _NONE:
+            descriptor, self._descriptor = self._descriptor, _NO_DESCRIPTOR
+        if descriptor != _NO_DESCRIPTOR:
             os.close(descriptor)
-            if not keep or self.length < _WORTH_BYTES:
+            if not keep or self.length < _MIN_KEPT_BYTES:
                 system.delete(self.path)
         self._on_closed(self.path)

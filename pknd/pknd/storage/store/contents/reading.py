@@ -16,16 +16,16 @@ from pkn_protocol.records.payload import (
 )
 from pkn_protocol.records.walk import PayloadWalk, WantedBlock, check_length
 from pkn_protocol.search.believed import is_text
-from pknd.storage.store.contents.blocks import block_size, get_block, unchecked_block
+from pknd.storage.store.contents.blocks import block_size, get_block, read_unchecked_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import StoredRecord
 
-SHOWN_TEXT_BYTES = 2 * 1024 * 1024
+MAX_SHOWN_TEXT_BYTES = 2 * 1024 * 1024
 """Text beyond this is cut in `show`; `get` gives all of it."""
 
 
-def missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> WantedBlock | None:
+def first_missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> WantedBlock | None:
     """The first block of a payload that is not held; None if all are. Walks the manifests that are here.
 
     Raises:
@@ -34,7 +34,7 @@ def missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -
     walk = PayloadWalk(payload)
     while (wanted := walk.wanted) is not None:
         if wanted.level == 0:
-            if (size := block_size(db, wanted.cid)) is None or wanted.cid in files.spoiled:
+            if (size := block_size(db, wanted.cid)) is None or wanted.cid in files.damaged_cids:
                 return wanted
             check_length(wanted, size)
             walk.pass_over()
@@ -46,22 +46,22 @@ def missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -
     return None
 
 
-def chunks(db: sqlite3.Connection, payload: Payload, files: BlockFiles) -> list[Cid]:
+def list_chunk_cids(db: sqlite3.Connection, payload: Payload, files: BlockFiles) -> list[Cid]:
     """The CIDs of a complete payload's chunks, in order."""
     walk = PayloadWalk(payload)
-    found = []
+    cids = []
     while (wanted := walk.wanted) is not None:
         if wanted.level == 0:
-            found.append(walk.pass_over().cid)
+            cids.append(walk.pass_over().cid)
             continue
         block = get_block(db, files, wanted.cid)
         if block is None:
             raise LookupError("a manifest of the payload is not here")
         walk.chunks_below(block)
-    return found
+    return cids
 
 
-def opened(payload: Payload, number: int, block: bytes) -> bytes:
+def decrypt_chunk(payload: Payload, number: int, block: bytes) -> bytes:
     """The plaintext of a chunk; raises BadChunk where the key does not open it."""
     return block if payload.key is None else open_chunk(payload.key, number, block)
 
@@ -75,47 +75,54 @@ def read_chunk(db: sqlite3.Connection, files: BlockFiles, payload: Payload, numb
     block = get_block(db, files, cid)
     if block is None:
         raise LookupError("a chunk of the payload is not here")
-    return opened(payload, number, block)
+    return decrypt_chunk(payload, number, block)
 
 
-def read_whole(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> bytes:
+def read_payload(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> bytes:
     """The plaintext of a payload that is not large.
 
     Raises:
         LookupError: it is not here. BadManifest, BadChunk, OriginalChanged.
     """
     return b"".join(
-        read_chunk(db, files, payload, number, cid) for number, cid in enumerate(chunks(db, payload, files))
+        read_chunk(db, files, payload, number, cid)
+        for number, cid in enumerate(list_chunk_cids(db, payload, files))
     )
 
 
-def read_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord, *, most: int) -> str | None:
-    """The beginning of an item's text, at most `most` bytes; None where there is none or it is not here."""
-    item = held.record.body
+def read_text(
+    db: sqlite3.Connection, files: BlockFiles, version: StoredRecord, *, max_bytes: int
+) -> str | None:
+    """The beginning of an item's text, at most `max_bytes` bytes; None where there is none or it is not
+    here.
+    """
+    item = version.record.body
     if not isinstance(item, Item) or item.payload is None or not is_text(item.payload):
         return None
     try:
-        data = b"".join(_upto(db, files, item.payload, most))
+        data = b"".join(_read_leading_chunks(db, files, item.payload, max_bytes))
     except (LookupError, OriginalChanged, BadManifest, BadChunk):
         # What the author signed need not fit together: such an item has no text, and does no harm.
         return None
-    return data[:most].decode("utf-8", errors="ignore" if len(data) > most else "replace")
+    return data[:max_bytes].decode("utf-8", errors="ignore" if len(data) > max_bytes else "replace")
 
 
-def _upto(db: sqlite3.Connection, files: BlockFiles, payload: Payload, most: int) -> Iterator[bytes]:
+def _read_leading_chunks(
+    db: sqlite3.Connection, files: BlockFiles, payload: Payload, max_bytes: int
+) -> Iterator[bytes]:
     if (
         payload.key is not None
         and payload.size <= SEALED_CHUNK_BYTES
-        and (block := unchecked_block(db, files, payload.cid))
+        and (block := read_unchecked_block(db, files, payload.cid))
     ):
         # Its tag shows damage too, and hashing would double the cost.
         with suppress(BadChunk):
             yield open_chunk(payload.key, 0, block)
             return
     length = 0
-    for number, cid in enumerate(chunks(db, payload, files)):
+    for number, cid in enumerate(list_chunk_cids(db, payload, files)):
         part = read_chunk(db, files, payload, number, cid)
         length += len(part)
         yield part
-        if length > most:
+        if length > max_bytes:
             return

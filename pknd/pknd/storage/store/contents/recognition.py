@@ -13,25 +13,26 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import SCAN, SPEECH, recognition_kind_of
 from pknd.formats.capture.files.media_types import PLAIN_BYTES, RECORDINGS
-from pknd.storage.store.index.file_uses import track_use
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_row, held_of_row
-from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.index.file_uses import queue_link_check
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, stored_from_row
+from pknd.storage.store.records.versions import state_records_of
 from pknd.storage.store.settings import RECOGNISED_WITH
 
-_AT_ONCE = 500
-_IN_SCOPE = (
+_BATCH_SIZE = 500
+_IN_SCOPE_SQL = (
     "record.head AND (record.signer = :device AND NOT coalesce(instr(record.audience, '/'), 0)"
     " OR record.audience IN (SELECT value FROM json_each(:teams))"
     " AND (:everybody OR record.signer = :device))"
 )
-_QUEUE = (
+_FROM_QUEUE_SQL = (
     "FROM recognition CROSS JOIN record ON record.rowid = recognition.record"  # noqa: S608
-    f" CROSS JOIN payload ON payload.record = record.rowid WHERE recognition.kind NOT NULL AND {_IN_SCOPE}"
+    " CROSS JOIN payload ON payload.record = record.rowid WHERE recognition.kind NOT NULL AND "
+    f"{_IN_SCOPE_SQL}"
     " AND NOT EXISTS (SELECT 1 FROM file_use WHERE file_use.item = record.item AND is_unlinked)"
 )
 
 
-class Scope(NamedTuple):
+class RecognitionScope(NamedTuple):
     """The files that a device signed. With `everybody`, also all others in the `teams` where it writes."""
 
     device: bytes
@@ -39,7 +40,7 @@ class Scope(NamedTuple):
     everybody: bool
 
     @property
-    def values(self) -> dict[str, object]:
+    def sql_parameters(self) -> dict[str, object]:
         return {**self._asdict(), "teams": json.dumps([*self.teams])}
 
 
@@ -53,47 +54,47 @@ class RecognitionJob(NamedTuple):
     agreed: bytes | None = None
 
 
-_JOB = ", ".join(RecognitionJob._fields)
+_JOB_COLUMNS = ", ".join(RecognitionJob._fields)
 
 
-def job_of(db: sqlite3.Connection, held: StoredRecord) -> RecognitionJob:
-    query = f"SELECT {_JOB} FROM recognition WHERE record = ?"  # noqa: S608
-    return RecognitionJob(*db.execute(query, (held.rowid,)).fetchone() or ())
+def read_job(db: sqlite3.Connection, version: StoredRecord) -> RecognitionJob:
+    query = f"SELECT {_JOB_COLUMNS} FROM recognition WHERE record = ?"  # noqa: S608
+    return RecognitionJob(*db.execute(query, (version.rowid,)).fetchone() or ())
 
 
-def new_files(db: sqlite3.Connection, scope: Scope) -> list[StoredRecord]:
+def list_unqueued_files(db: sqlite3.Connection, scope: RecognitionScope) -> list[StoredRecord]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = 'file'"  # noqa: S608
-        f" AND rowid NOT IN (SELECT record FROM recognition) AND {_IN_SCOPE} LIMIT {_AT_ONCE}",
-        scope.values,
+        f" AND rowid NOT IN (SELECT record FROM recognition) AND {_IN_SCOPE_SQL} LIMIT {_BATCH_SIZE}",
+        scope.sql_parameters,
     )
-    return list(map(held_of_row, rows))
+    return list(map(stored_from_row, rows))
 
 
 def enqueue(db: sqlite3.Connection, files: Collection[StoredRecord]) -> None:
     # A new title is no reason to read a file again.
     db.executemany(
-        f"INSERT OR IGNORE INTO recognition (record, kind, is_offered, {_JOB})"  # noqa: S608
-        f" SELECT new.rowid, ?, is_offered, {_JOB} FROM record AS new CROSS JOIN record AS old"
+        f"INSERT OR IGNORE INTO recognition (record, kind, is_offered, {_JOB_COLUMNS})"  # noqa: S608
+        f" SELECT new.rowid, ?, is_offered, {_JOB_COLUMNS} FROM record AS new CROSS JOIN record AS old"
         " CROSS JOIN recognition ON record = old.rowid WHERE new.id = ? AND old.id = ?",
         [
-            (_kind(held.record), held.record.id, old.record.id)
-            for held in files
-            if held.record.item
-            for old in sorted(records_of(db, held.record.item), key=lambda old: -old.rowid)
-            if old.record.is_item and body_of(old.record).payload == body_of(held.record).payload
+            (_recognition_kind(version.record), version.record.id, old.record.id)
+            for version in files
+            if version.record.item
+            for old in sorted(state_records_of(db, version.record.item), key=lambda old: -old.rowid)
+            if old.record.is_item and body_of(old.record).payload == body_of(version.record).payload
         ],
     )
     db.executemany(
         "INSERT OR IGNORE INTO recognition (record, kind) SELECT rowid, ? FROM record WHERE id = ?",
-        [(_kind(held.record), held.record.id) for held in files],
+        [(_recognition_kind(version.record), version.record.id) for version in files],
     )
-    for held in files:
-        if _kind(held.record):
-            track_use(db, held.record.item_id)
+    for version in files:
+        if _recognition_kind(version.record):
+            queue_link_check(db, version.record.item_id)
 
 
-def _kind(version: Record) -> str | None:
+def _recognition_kind(version: Record) -> str | None:
     item = body_of(version)
     is_mistyped = (
         item.payload and item.payload.type == PLAIN_BYTES and suffix_of(item.name or "") in RECORDINGS
@@ -103,7 +104,7 @@ def _kind(version: Record) -> str | None:
 
 def next_file(
     db: sqlite3.Connection,
-    scope: Scope,
+    scope: RecognitionScope,
     kinds: Collection[str],
     absent: Collection[int],
     paused: Collection[int],
@@ -113,45 +114,45 @@ def next_file(
     The `absent` rows are passed over until their content has come, and the `paused` ones in any case.
     """
     row = db.execute(
-        f"SELECT record.rowid {_QUEUE} AND NOT is_done"  # noqa: S608
+        f"SELECT record.rowid {_FROM_QUEUE_SQL} AND NOT is_done"  # noqa: S608
         " AND recognition.kind IN (SELECT value FROM json_each(:kinds))"
         " AND (complete OR record.rowid NOT IN (SELECT value FROM json_each(:absent)))"
         " AND record.rowid NOT IN (SELECT value FROM json_each(:paused))"
         f" ORDER BY complete DESC, asked, recognition.kind = '{SCAN}' DESC, record.rowid DESC LIMIT 1",
         {
-            **scope.values,
+            **scope.sql_parameters,
             "kinds": json.dumps([*kinds]),
             "absent": json.dumps([*absent]),
             "paused": json.dumps([*paused]),
         },
     ).fetchone()
-    return None if row is None else get_row(db, row[0])
+    return None if row is None else get_by_rowid(db, row[0])
 
 
-def is_in_scope(db: sqlite3.Connection, held: StoredRecord, scope: Scope) -> bool:
-    query = f"SELECT 1 FROM record WHERE id = :id AND {_IN_SCOPE}"  # noqa: S608
-    return db.execute(query, {**scope.values, "id": held.record.id}).fetchone() is not None
+def is_in_scope(db: sqlite3.Connection, version: StoredRecord, scope: RecognitionScope) -> bool:
+    query = f"SELECT 1 FROM record WHERE id = :id AND {_IN_SCOPE_SQL}"  # noqa: S608
+    return db.execute(query, {**scope.sql_parameters, "id": version.record.id}).fetchone() is not None
 
 
-def note_outcome(db: sqlite3.Connection, held: StoredRecord, job: RecognitionJob, *, offer: bool) -> None:
+def finish_job(db: sqlite3.Connection, version: StoredRecord, job: RecognitionJob, *, offer: bool) -> None:
     """End a job, unless the user has asked for it again meanwhile."""
     db.execute(
         "UPDATE recognition SET is_done = 1, problem = ?, no_words = ?, asked = 0, agreed = ?,"
         " is_offered = is_offered OR ? WHERE record = (SELECT rowid FROM record WHERE id = ?) AND asked = ?",
-        (job.problem, job.no_words, job.agreed or b"", offer, held.record.id, job.asked),
+        (job.problem, job.no_words, job.agreed or b"", offer, version.record.id, job.asked),
     )
 
 
-def note_engines(db: sqlite3.Connection, names: Mapping[str, str], lacking: Collection[str]) -> bool:
+def record_engines(db: sqlite3.Connection, names: Mapping[str, str], missing_packs: Collection[str]) -> bool:
     """Offer the finished files of a kind again if its languages or its model have changed.
 
-    `lacking` are the wanted packs that are not installed. The loss of one promises no better reading.
+    `missing_packs` are the wanted packs that are not installed. The loss of one promises no better reading.
     Returns whether a name is new, as all are after an upgrade.
     """
     stored = {kind: RECOGNISED_WITH.of(kind).get(db) for kind in names}
     for kind, name in names.items():
         earlier = stored[kind] or name
-        if earlier != name and set(earlier.split("+")).isdisjoint(lacking):
+        if earlier != name and set(earlier.split("+")).isdisjoint(missing_packs):
             db.execute("UPDATE recognition SET is_offered = 1 WHERE is_done AND kind = ?", (kind,))
         RECOGNISED_WITH.of(kind).put(db, name)
     return stored != names
@@ -166,19 +167,21 @@ def withdraw_offers(db: sqlite3.Connection, versions: Mapping[Cid, bool]) -> Non
     )
 
 
-def is_queued(db: sqlite3.Connection, held: StoredRecord, scope: Scope) -> bool:
-    query = f"SELECT 1 {_QUEUE} AND recognition.record = :row"
-    return db.execute(query, {**scope.values, "row": held.rowid}).fetchone() is not None
+def is_queued(db: sqlite3.Connection, version: StoredRecord, scope: RecognitionScope) -> bool:
+    query = f"SELECT 1 {_FROM_QUEUE_SQL} AND recognition.record = :row"
+    return db.execute(query, {**scope.sql_parameters, "row": version.rowid}).fetchone() is not None
 
 
-def queued_rows(db: sqlite3.Connection, scope: Scope, *, offered: bool = False) -> list[int]:
+def queued_rows(db: sqlite3.Connection, scope: RecognitionScope, *, offered: bool = False) -> list[int]:
     return [
         row
-        for (row,) in db.execute(f"SELECT record.rowid {_QUEUE} AND is_offered >= {offered:d}", scope.values)
+        for (row,) in db.execute(
+            f"SELECT record.rowid {_FROM_QUEUE_SQL} AND is_offered >= {offered:d}", scope.sql_parameters
+        )
     ]
 
 
-def ask_again(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answered: Collection[Cid]) -> None:
+def requeue_versions(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answered: Collection[Cid]) -> None:
     """Queue some versions again, and end the offer for these and the `answered` ones."""
     version = "WHERE record = (SELECT rowid FROM record WHERE id = ?1)"
     db.executemany(f"UPDATE recognition SET is_offered = 0 {version}", zip((*agreed, *answered)))  # noqa: S608
@@ -188,13 +191,20 @@ def ask_again(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answered: Col
     )
 
 
-def progress(db: sqlite3.Connection, scope: Scope) -> list[int]:
+def count_progress(db: sqlite3.Connection, scope: RecognitionScope) -> list[int]:
     """Count the files that are done, all, waiting for their content, without words, and offered."""
     sums = "total(is_done), count(*), total(NOT (is_done OR complete)), total(is_done AND no_words NOT NULL)"
-    return list(map(int, db.execute(f"SELECT {sums}, total(is_offered) {_QUEUE}", scope.values).fetchone()))
+    return list(
+        map(
+            int,
+            db.execute(
+                f"SELECT {sums}, total(is_offered) {_FROM_QUEUE_SQL}", scope.sql_parameters
+            ).fetchone(),
+        )
+    )
 
 
-def problems(db: sqlite3.Connection, scope: Scope) -> list[tuple[int, str]]:
+def list_problems(db: sqlite3.Connection, scope: RecognitionScope) -> list[tuple[int, str]]:
     """List the rows of the files that lack some words, with the reasons, newest first."""
-    query = f"SELECT record.rowid, problem {_QUEUE} AND is_done AND problem NOT NULL ORDER BY 1 DESC"
-    return db.execute(query, scope.values).fetchall()
+    query = f"SELECT record.rowid, problem {_FROM_QUEUE_SQL} AND is_done AND problem NOT NULL ORDER BY 1 DESC"
+    return db.execute(query, scope.sql_parameters).fetchall()

@@ -1,4 +1,4 @@
-"""Automatic copies of the database in the home's folder `backups`.
+"""Automatic copies of the database in the home's folder `list_backups`.
 
 A copy is made after the first items, daily, when the database doubles, and before a migration. The latest two
 are kept, but a retraction deletes all older ones. An old copy is deleted only after a newer one was verified.
@@ -17,56 +17,59 @@ from pathlib import Path
 from urllib.parse import quote
 
 from pkn_system import system
-from pknd.storage.store.engine.corruption import problem_of
+from pknd.storage.store.engine.corruption import check_integrity
 from pknd.storage.store.engine.traces import erase_from_copy
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
-from pknd.storage.store.pause import COPY, Rollback, note_rollback
+from pknd.storage.store.pause import COPY, Rollback, save_rollback
 
 BACKUPS_NAME = "backups"
 KEPT_BACKUPS = 2
 """The latest, and the one before it in case the latest already holds the damage."""
 BACKUP_INTERVAL_MS = 24 * 3_600_000
-_GROWTH = 2
+_GROWTH_FACTOR = 2
 """Growth factor that triggers an early backup, as after an import."""
-_PAGES_AT_ONCE = 2048
-_SPARE_PART = 8
+_PAGES_PER_STEP = 2048
+_SPARE_SPACE_DIVISOR = 8
 """A new backup must leave this fraction of the database's size free."""
-_SNAPSHOT = "backup-"
+_SNAPSHOT_PREFIX = "backup-"
 _NAME_FORMAT = "pkn-%Y%m%dT%H%M%S.db"
 
 
-def backups(home: Path) -> list[Path]:
+def list_backups(home: Path) -> list[Path]:
     """List a home's backups, newest first."""
     return sorted((home / BACKUPS_NAME).glob("pkn-*.db"), reverse=True)
 
 
-def made_at(backup: Path) -> int:
+def backup_time(backup: Path) -> int:
     """Return a backup's time from its name, in ms since 1970."""
     return int(datetime.strptime(backup.name, _NAME_FORMAT).replace(tzinfo=UTC).timestamp() * 1000)
 
 
 def newest_backup(home: Path) -> Path | None:
-    found = backups(home)
-    return found[0] if found else None
+    paths = list_backups(home)
+    return paths[0] if paths else None
 
 
-def backup_is_due(home: Path, *, now: int, size: int) -> bool:
+def is_backup_due(home: Path, *, now: int, size: int) -> bool:
     """Tell whether the last backup is a day old at `now` (ms), or far below the database's `size`."""
     newest = newest_backup(home)
     if newest is None:
         return True
-    about = newest.stat()
+    file_stat = newest.stat()
     # A clock that was set back must not delay the next backup.
-    return abs(now - about.st_mtime * 1000) >= BACKUP_INTERVAL_MS or size >= _GROWTH * about.st_size
+    return (
+        abs(now - file_stat.st_mtime * 1000) >= BACKUP_INTERVAL_MS
+        or size >= _GROWTH_FACTOR * file_stat.st_size
+    )
 
 
-def good_backups(home: Path) -> Iterator[Path]:
+def intact_backups(home: Path) -> Iterator[Path]:
     """Yield the intact backups, newest first, checking each on demand."""
-    for path in backups(home):
+    for path in list_backups(home):
         with contextlib.suppress(sqlite3.Error):
             uri = f"file:{quote(bytes(path))}?mode=ro&immutable=1"
             with contextlib.closing(sqlite3.connect(uri, uri=True, isolation_level=None)) as connection:
-                if problem_of(connection) is None:
+                if check_integrity(connection) is None:
                     yield path
 
 
@@ -76,12 +79,12 @@ def make_backup(
     *,
     now: int,
     replace_all: bool = False,
-    go_on: Callable[[], None] = lambda: None,
+    check_cancelled: Callable[[], None] = lambda: None,
 ) -> Path:
     """Copy a snapshot and verify it. Then keep KEPT_BACKUPS copies, or only this one with `replace_all`.
 
-    Writers continue meanwhile. The copy is synced before it is renamed. `go_on` is called periodically and
-    may raise.
+    Writers continue meanwhile. The copy is synced before it is renamed. `check_cancelled` is called
+    periodically and may raise.
 
     Raises StoreDamaged, DiskFull, BackupFailed, sqlite3.Error or OSError. A failed copy leaves all earlier
     backups in place.
@@ -91,7 +94,7 @@ def make_backup(
     remove_unfinished_backups(home)
     database = Path(source.execute("PRAGMA database_list").fetchone()[2])
     size = database.stat().st_size
-    if shutil.disk_usage(folder).free < size + size // _SPARE_PART:
+    if shutil.disk_usage(folder).free < size + size // _SPARE_SPACE_DIVISOR:
         # A copy that fills the disk would make other writes fail too.
         raise DiskFull(folder)
     target = folder / datetime.fromtimestamp(now / 1000, UTC).strftime(_NAME_FORMAT)
@@ -101,30 +104,30 @@ def make_backup(
         with contextlib.closing(sqlite3.connect(temporary, isolation_level=None)) as copy:
             copy.execute("PRAGMA synchronous = OFF")
 
-            def copied(*_: int) -> None:
-                go_on()
+            def on_progress(*_: int) -> None:
+                check_cancelled()
                 # Otherwise the next write's fsync would wait for the whole copy.
                 system.sync_path(temporary)
 
-            _copy(source, copy, copied)
+            _copy_database(source, copy, on_progress)
             # Keep the copy in one file, without a log.
             copy.execute("PRAGMA journal_mode = DELETE").fetchall()
-            problem = problem_of(copy)
+            problem = check_integrity(copy)
             if problem is None:
                 # A user may restore the copy by hand.
-                note_rollback(copy, Rollback(COPY, as_of=now))
+                save_rollback(copy, Rollback(COPY, as_of=now))
                 problem = erase_from_copy(temporary)
             system.sync_path(temporary)
-        go_on()
+        check_cancelled()
         if problem is not None:
-            is_whole = problem_of(source) is None
-            raise BackupFailed(folder, problem) if is_whole else StoreDamaged(database, problem)
+            is_source_intact = check_integrity(source) is None
+            raise BackupFailed(folder, problem) if is_source_intact else StoreDamaged(database, problem)
         system.rename(temporary, target)
         system.sync_path(folder)
     except BaseException:
         system.delete(temporary)
         raise
-    others = [path for path in backups(home) if path != target]
+    others = [path for path in list_backups(home) if path != target]
     # A backup dated in the future by a wrong clock must not count as the newest.
     others.sort(key=lambda path: path.name > target.name)
     for old in others if replace_all else others[KEPT_BACKUPS - 1 :]:
@@ -133,16 +136,18 @@ def make_backup(
     return target
 
 
-def _copy(source: sqlite3.Connection, copy: sqlite3.Connection, copied: Callable[..., None]) -> None:
+def _copy_database(
+    source: sqlite3.Connection, copy: sqlite3.Connection, on_progress: Callable[..., None]
+) -> None:
     # Without a transaction, each write by another connection would restart the copy.
-    ours = not source.in_transaction
-    if ours:
+    owns_transaction = not source.in_transaction
+    if owns_transaction:
         source.execute("BEGIN")
     try:
         source.execute("SELECT 1 FROM sqlite_schema LIMIT 1").fetchone()
-        source.backup(copy, pages=_PAGES_AT_ONCE, progress=copied, sleep=0)
+        source.backup(copy, pages=_PAGES_PER_STEP, progress=on_progress, sleep=0)
     finally:
-        if ours:
+        if owns_transaction:
             source.execute("ROLLBACK")
 
 
@@ -150,17 +155,17 @@ def remove_unfinished_backups(home: Path) -> None:
     """Delete partial backups. Only the daemon may call this, as it may be writing one."""
     for path in (home / BACKUPS_NAME).glob("pkn-*.new*"):
         system.delete(path)
-    remove_left_snapshots(home)
+    remove_orphaned_snapshots(home)
 
 
-def remove_left_snapshots(home: Path) -> None:
+def remove_orphaned_snapshots(home: Path) -> None:
     """Delete snapshots left by a killed `pkn backup`, which would keep retracted texts."""
-    for folder in home.glob(f"{_SNAPSHOT}*"):
-        process = folder.name.removeprefix(_SNAPSHOT).partition("-")[0]
+    for folder in home.glob(f"{_SNAPSHOT_PREFIX}*"):
+        process = folder.name.removeprefix(_SNAPSHOT_PREFIX).partition("-")[0]
         if not process.isdecimal() or not system.is_running(int(process)):
             shutil.rmtree(folder, ignore_errors=True)
 
 
 def snapshot_prefix() -> str:
     """Return the prefix of this process's temporary snapshot folders."""
-    return f"{_SNAPSHOT}{os.getpid()}-"
+    return f"{_SNAPSHOT_PREFIX}{os.getpid()}-"

@@ -8,30 +8,31 @@ import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
-from pknd.storage.store.engine.database import log_of, log_problem, uri_of
+from pknd.storage.store.engine.database import find_wal_problem, read_only_uri, wal_path
 from pknd.storage.store.engine.wal import apply_log
 
 _HEADER_BYTES = 100
 
 
 @contextlib.contextmanager
-def readable(
-    database: Path, *, work: Path, backup: Path | None, new: Path
+def open_damaged_database(
+    database: Path, *, work_dir: Path, backup: Path | None, new_database: Path
 ) -> Iterator[sqlite3.Connection | None]:
     """Open a damaged database for reading; None if no table can be found.
 
-    Faults that stop SQLite are mended in a copy in the folder `work`. All intact pages of a damaged log are
+    Faults that stop SQLite are mended in a copy in the folder `work_dir`. All intact pages of a damaged log
+    are
     applied. A damaged beginning is replaced by the first page of a `backup`, which has the tables in the same
-    places, or by the header of a `new` database.
+    places, or by the header of a `new_database` database.
 
     Raises:
         OSError: there is no room for the copy.
     """
-    if log_problem(database) is not None:
-        database = _with_whole_log(database, work)
-    connection = _opened(database)
+    if find_wal_problem(database) is not None:
+        database = _copy_with_log_applied(database, work_dir)
+    connection = _try_open(database)
     if connection is None:
-        connection = _opened(_with_new_beginning(database, work, backup, new))
+        connection = _try_open(_copy_with_new_header(database, work_dir, backup, new_database))
     try:
         yield connection
     finally:
@@ -39,8 +40,8 @@ def readable(
             connection.close()
 
 
-def _opened(database: Path) -> sqlite3.Connection | None:
-    connection = sqlite3.connect(uri_of(database), uri=True, isolation_level=None)
+def _try_open(database: Path) -> sqlite3.Connection | None:
+    connection = sqlite3.connect(read_only_uri(database), uri=True, isolation_level=None)
     try:
         # With this SQLite reads a truncated file up to its end.
         connection.execute("PRAGMA writable_schema = ON")
@@ -52,24 +53,24 @@ def _opened(database: Path) -> sqlite3.Connection | None:
     return connection
 
 
-def _with_whole_log(database: Path, work: Path) -> Path:
-    copy = work / "with-log.db"
+def _copy_with_log_applied(database: Path, work_dir: Path) -> Path:
+    copy = work_dir / "with-log.db"
     shutil.copyfile(database, copy)
-    apply_log(log_of(database), copy)
+    apply_log(wal_path(database), copy)
     return copy
 
 
-def _with_new_beginning(database: Path, work: Path, backup: Path | None, new: Path) -> Path:
-    copy = work / "damaged.db"
+def _copy_with_new_header(database: Path, work_dir: Path, backup: Path | None, new_database: Path) -> Path:
+    copy = work_dir / "damaged.db"
     shutil.copyfile(database, copy)
-    if log_of(database).exists():
-        shutil.copyfile(log_of(database), log_of(copy))
-    with (backup or new).open("rb") as file:
+    if wal_path(database).exists():
+        shutil.copyfile(wal_path(database), wal_path(copy))
+    with (backup or new_database).open("rb") as file:
         header = file.read(_HEADER_BYTES)
-        size = int.from_bytes(header[16:18], "big")
-        first = bytearray(header if backup is None else header + file.read(size - _HEADER_BYTES))
+        page_size = int.from_bytes(header[16:18], "big")
+        beginning = bytearray(header if backup is None else header + file.read(page_size - _HEADER_BYTES))
     # While these differ, SQLite takes the number of pages from the size of the file.
-    first[24:28], first[92:96] = (2).to_bytes(4, "big"), (1).to_bytes(4, "big")
+    beginning[24:28], beginning[92:96] = (2).to_bytes(4, "big"), (1).to_bytes(4, "big")
     with copy.open("r+b") as file:
-        file.write(first)
+        file.write(beginning)
     return copy

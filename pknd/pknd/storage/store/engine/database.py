@@ -16,12 +16,18 @@ from pknd.base import (
     machine,  # noqa: TID251 - for programs that have no environment
 )
 from pknd.storage.store.engine.backups import make_backup
-from pknd.storage.store.engine.corruption import problem_of
-from pknd.storage.store.engine.migration import MIGRATIONS, count_applied, migrate
+from pknd.storage.store.engine.corruption import check_integrity
+from pknd.storage.store.engine.migration import MIGRATIONS, count_applied_migrations, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
-from pknd.storage.store.engine.wal import damage_in_log
-from pknd.storage.store.errors import OtherDatabase, SqliteTooOld, StoreDamaged, StoreTooNew, translated
+from pknd.storage.store.engine.wal import find_log_damage
+from pknd.storage.store.errors import (
+    ForeignDatabase,
+    SqliteTooOld,
+    StoreDamaged,
+    StoreTooNew,
+    translate_error,
+)
 from pknd.storage.store.settings import OWNER
 
 DATABASE_NAME = "pkn.db"
@@ -37,7 +43,7 @@ _CACHED_STATEMENTS = 128
 """The default of sqlite3."""
 # Room for one group commit. Beyond it SQLite harmlessly spills into the log.
 _WRITER_CACHE_KIB = 16 * 1024
-_LOG_PAGES = 4000
+_CHECKPOINT_PAGES = 4000
 """Checkpoint threshold, about 16 MiB. A page that many writes changed is then copied and synced once."""
 
 # sqlite3 looks for an adapter for these types. A miss raises and discards an AttributeError, which costs more
@@ -48,7 +54,7 @@ sqlite3.register_adapter(type(None), lambda _: None)
 
 
 def open_database(
-    path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES, now: Callable[[], int] = machine.now
+    path: Path, *, max_checked_bytes: int = ALWAYS_CHECKED_BYTES, now: Callable[[], int] = machine.now
 ) -> sqlite3.Connection:
     """Return the writer's connection, creating or migrating the file as needed.
 
@@ -60,19 +66,19 @@ def open_database(
     try:
         finish_replacing(path)
         if _has_content(path):
-            _look(path, checked_bytes)
+            _check_on_opening(path, max_checked_bytes)
         else:
             path.touch(mode=0o600)
         connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         try:
-            _prepare(connection, path, now())
+            _configure_and_migrate(connection, path, now())
         except BaseException:
             connection.close()
             raise
         finally:
             system.delete(path.with_name(UPGRADE_FILE))
     except (sqlite3.Error, OSError) as error:
-        raise translated(error, path) from error
+        raise translate_error(error, path) from error
     return connection
 
 
@@ -84,80 +90,82 @@ def empty_caches(connection: sqlite3.Connection) -> None:
     connection.execute("PRAGMA shrink_memory")
 
 
-def log_of(path: Path) -> Path:
+def wal_path(path: Path) -> Path:
     """Return the path of the write-ahead log."""
     return path.with_name(path.name + "-wal")
 
 
-def uri_of(path: Path) -> str:
+def read_only_uri(path: Path) -> str:
     """Return a URI that opens a database without changing any file.
 
     Closing a writable connection would checkpoint the log. A file without a log is not in use, and
     `immutable` avoids creating one.
     """
-    return f"file:{quote(bytes(path))}?mode=ro" + ("" if log_of(path).exists() else "&immutable=1")
+    return f"file:{quote(bytes(path))}?mode=ro" + ("" if wal_path(path).exists() else "&immutable=1")
 
 
-def problem_in(path: Path) -> str | None:
+def find_database_problem(path: Path) -> str | None:
     """Check a whole database, even while a daemon runs. Return its problem, if any.
 
-    Raises StoreTooNew, OtherDatabase or StoreUnreadable.
+    Raises StoreTooNew, ForeignDatabase or StoreUnreadable.
     """
     try:
-        with _looking(path) as connection:
-            return log_problem(path) or problem_of(connection)
+        with _open_for_inspection(path) as connection:
+            return find_wal_problem(path) or check_integrity(connection)
     except sqlite3.Error as error:
-        told = translated(error, path)
-        if isinstance(told, StoreDamaged):
-            return told.problem
-        raise told from error
+        typed_error = translate_error(error, path)
+        if isinstance(typed_error, StoreDamaged):
+            return typed_error.problem
+        raise typed_error from error
 
 
-def owner_of(path: Path) -> bytes | None:
+def read_database_owner(path: Path) -> bytes | None:
     """Return the database's owner, or None if it is unreadable or from an older pkn."""
-    with contextlib.suppress(sqlite3.Error), _looking(path) as connection:
+    with contextlib.suppress(sqlite3.Error), _open_for_inspection(path) as connection:
         return OWNER.get(connection)
     return None
 
 
-def log_problem(path: Path) -> str | None:
+def find_wal_problem(path: Path) -> str | None:
     """Describe log damage that would make SQLite drop commits. Raises OSError."""
-    damage = None if was_closed_in_order(path) else damage_in_log(log_of(path), path)
+    damage = None if was_closed_cleanly(path) else find_log_damage(wal_path(path), path)
     return None if damage is None else str(damage)
 
 
-def was_closed_in_order(path: Path) -> bool:
+def was_closed_cleanly(path: Path) -> bool:
     """Tell whether the database was closed cleanly, which removes its log."""
-    return not (log_of(path).exists() and log_of(path).stat().st_size)
+    return not (wal_path(path).exists() and wal_path(path).stat().st_size)
 
 
 def _has_content(path: Path) -> bool:
-    return path.exists() and (path.stat().st_size > 0 or log_of(path).exists())
+    return path.exists() and (path.stat().st_size > 0 or wal_path(path).exists())
 
 
-def _look(path: Path, checked_bytes: int) -> None:
-    in_order = was_closed_in_order(path)
-    with _looking(path) as connection:
-        if (problem := log_problem(path)) is not None:
+def _check_on_opening(path: Path, max_checked_bytes: int) -> None:
+    closed_cleanly = was_closed_cleanly(path)
+    with _open_for_inspection(path) as connection:
+        if (problem := find_wal_problem(path)) is not None:
             raise StoreDamaged(path, problem)
-        if path.stat().st_size <= checked_bytes or not in_order:
-            problem = problem_of(connection)
+        if path.stat().st_size <= max_checked_bytes or not closed_cleanly:
+            problem = check_integrity(connection)
             if problem is not None:
                 raise StoreDamaged(path, problem)
 
 
 @contextlib.contextmanager
-def _looking(path: Path) -> Iterator[sqlite3.Connection]:
-    with contextlib.closing(sqlite3.connect(uri_of(path), uri=True, isolation_level=None)) as connection:
+def _open_for_inspection(path: Path) -> Iterator[sqlite3.Connection]:
+    with contextlib.closing(
+        sqlite3.connect(read_only_uri(path), uri=True, isolation_level=None)
+    ) as connection:
         connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
         if connection.execute("PRAGMA application_id").fetchone()[0] not in (0, APPLICATION_ID):
-            raise OtherDatabase(path)
+            raise ForeignDatabase(path)
         if connection.execute("PRAGMA user_version").fetchone()[0] > SCHEMA_VERSION:
             raise StoreTooNew(path)
         yield connection
 
 
-def _prepare(connection: sqlite3.Connection, path: Path, now: int) -> None:
+def _configure_and_migrate(connection: sqlite3.Connection, path: Path, now: int) -> None:
     connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
     connection.execute(f"PRAGMA cache_size = -{_WRITER_CACHE_KIB}")
     is_new = connection.execute("PRAGMA page_count").fetchone()[0] == 0
@@ -169,17 +177,17 @@ def _prepare(connection: sqlite3.Connection, path: Path, now: int) -> None:
     # macOS: fsync leaves data in the drive's cache. Elsewhere these change nothing.
     connection.execute("PRAGMA fullfsync = ON")
     connection.execute("PRAGMA checkpoint_fullfsync = ON")
-    connection.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
+    connection.execute(f"PRAGMA wal_autocheckpoint = {_CHECKPOINT_PAGES}")
     connection.execute("PRAGMA secure_delete = ON").fetchall()
     connection.execute("PRAGMA foreign_keys = ON")
     # Without it, a row that REPLACE deletes fires no trigger.
     connection.execute("PRAGMA recursive_triggers = ON")
     # Statement journals and sorters hold texts, so keep them off the disk.
     connection.execute("PRAGMA temp_store = MEMORY")
-    applied = count_applied(connection)
+    applied = count_applied_migrations(connection)
     # An interrupted migration already has a backup. Another would displace the last consistent state.
-    is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
-    if not is_begun and 0 < applied < SCHEMA_VERSION:
+    is_migration_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
+    if not is_migration_begun and 0 < applied < SCHEMA_VERSION:
         _report_upgrade(path, "making a backup")
         make_backup(connection, path.parent, now=now)
     # Set this first, so that an older pkn cannot write to a half-migrated schema.

@@ -22,45 +22,52 @@ from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.maintenance import Maintenance
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
-from pknd.storage.store.engine.traces import BACKUPS, PAGES, STRAYS, UNDER_WAY, WAITING
+from pknd.storage.store.engine.traces import (
+    BACKUP_TRACES,
+    DEFERRED_TRACES,
+    PAGE_TRACES,
+    PASS_IN_PROGRESS,
+    STRAY_FILES,
+)
 from pknd.storage.store.errors import StoreDamaged
-from pknd.storage.store.index.index import tidy_now
+from pknd.storage.store.index.index import purge_removed_documents
 
 IN_FILE = 1
 """The `place` of a block that is stored as a file (SPEC, On disk)."""
-_REST_FACTOR, _MAX_COOLDOWN_SECONDS = 100, 3600.0
+_COOLDOWN_FACTOR, _MAX_COOLDOWN_SECONDS = 100, 3600.0
 """Passes for other people's deletions begin so many of their durations apart, but within an hour."""
 IDLE_SECONDS = 0.5
 """Idle time before erasing, so that a series of retractions shares one pass."""
 _PAUSE_SECONDS = 0.02
 """Pause between steps, for writes."""
-_READ_SECONDS = 0.25
+_READER_RETRY_SECONDS = 0.25
 """Retry delay while a reader's snapshot pins the log."""
 _MAX_TRIES = 8
-_FREE_PAGES = 1024
+_PAGES_FREED_PER_STEP = 1024
 """Pages returned to the system per step."""
 
 
-def erasure_needed(db: sqlite3.Connection, *, may_wait: bool = False) -> None:
+def schedule_erasure(db: sqlite3.Connection, *, may_wait: bool = False) -> None:
     """Schedule erasure, within the transaction that deletes retracted data.
 
     Other people's deletions `may_wait` for a shared pass, unless they are a team's erasures.
     """
     # REPLACE announces `Topic.ERASURES` also while an earlier erasure is pending.
     db.executemany(
-        "REPLACE INTO erasure (cid) VALUES (?)", [(WAITING,)] if may_wait else [(PAGES,), (STRAYS,)]
+        "REPLACE INTO erasure (cid) VALUES (?)",
+        [(DEFERRED_TRACES,)] if may_wait else [(PAGE_TRACES,), (STRAY_FILES,)],
     )
 
 
-def file_unneeded(db: sqlite3.Connection, cid: bytes) -> None:
+def schedule_file_deletion(db: sqlite3.Connection, cid: bytes) -> None:
     """Schedule the deletion of a block's file."""
     db.execute("INSERT OR IGNORE INTO erasure (cid) VALUES (?)", (cid,))
 
 
-def release_database_pages(db: sqlite3.Connection, most: int = 4 * _FREE_PAGES) -> None:
-    """Shrink the database file by up to `most` free pages, in the caller's transaction."""
+def release_database_pages(db: sqlite3.Connection, limit: int = 4 * _PAGES_FREED_PER_STEP) -> None:
+    """Shrink the database file by up to `limit` free pages, in the caller's transaction."""
     # Each step of the statement frees one page, and some Pythons step it only once.
-    for _ in range(min(most, db.execute("PRAGMA freelist_count").fetchone()[0])):
+    for _ in range(min(limit, db.execute("PRAGMA freelist_count").fetchone()[0])):
         db.execute("PRAGMA incremental_vacuum(1)").fetchall()
 
 
@@ -72,49 +79,53 @@ class Eraser:
         connection: sqlite3.Connection,
         path: Path,
         files: BlockFiles,
-        pages: PageFile,
+        page_file: PageFile,
         corruption: CorruptionState,
         maintenance: Maintenance,
         monotonic: Callable[[], float],
     ) -> None:
         self._monotonic = monotonic
-        self._rest_until = monotonic()
-        self._turn_began: float | None = None
+        self._cooldown_until = monotonic()
+        self._pass_started_at: float | None = None
         """The start of the pass in progress, if other people's deletions have caused it."""
         self._connection = connection
         self._path = path
         self._files = files
-        self._pages = pages
+        self._page_file = page_file
         self._corruption = corruption
         self._maintenance = maintenance
         self._backup: Future[Path] | None = None
-        self._next: int | None = None
+        self._next_offset: int | None = None
         self._page_count = 0
         self._tries = 0
-        self._put_off = False
+        self._is_postponed = False
         self.problem: str | None = None
         """The reason why backups may still hold retracted texts."""
 
     @property
     def is_due(self) -> bool:
         """Whether a step can run now."""
-        return self.due_in == 0
+        return self.seconds_until_due == 0
 
     @property
-    def due_in(self) -> float | None:
+    def seconds_until_due(self) -> float | None:
         """The seconds until a step can run, or None if the work is finished or postponed."""
-        if self._put_off or self._corruption.damage is not None or not (noted := self._noted()):
+        if (
+            self._is_postponed
+            or self._corruption.damage is not None
+            or not (pending := self._pending_tasks())
+        ):
             return None
-        return max(0, self._rest_until - self._monotonic()) if noted == {WAITING} else 0
+        return max(0, self._cooldown_until - self._monotonic()) if pending == {DEFERRED_TRACES} else 0
 
     @property
     def is_done(self) -> bool:
         """Whether no trace is left."""
-        return not self._noted()
+        return not self._pending_tasks()
 
     def retry(self) -> None:
         """Allow postponed work again."""
-        self._put_off, self._tries = False, 0
+        self._is_postponed, self._tries = False, 0
 
     def step(self) -> float | None:
         """Do one step. Return the seconds until the next, or None if finished or postponed.
@@ -124,13 +135,13 @@ class Eraser:
         if not self.is_due:
             return None
         try:
-            return self._step(self._noted())
+            return self._step(self._pending_tasks())
         except PageDamaged as error:
-            self._corruption.found(StoreDamaged(self._path, str(error)))
+            self._corruption.report_damage(StoreDamaged(self._path, str(error)))
         except (sqlite3.Error, OSError, DomainError) as error:
-            told = self._corruption.translated(error)
-            log.event("store.erasure_failed", LogLevel.WARNING, error=str(told))
-        self._put_off, self._next = True, None
+            typed_error = self._corruption.translate_error(error)
+            log.event("store.erasure_failed", LogLevel.WARNING, error=str(typed_error))
+        self._is_postponed, self._next_offset = True, None
         return None
 
     def remove_stray_files(self) -> None:
@@ -138,75 +149,79 @@ class Eraser:
 
         If a pending write needs one, `put_block` writes it again.
         """
-        self._files.remove_all(self._unneeded(self._files.held()))
+        self._files.remove_all(self._filter_unneeded_files(self._files.stored_cids()))
 
-    def _noted(self) -> set[bytes]:
+    def _pending_tasks(self) -> set[bytes]:
         return {bytes(cid) for (cid,) in self._connection.execute("SELECT cid FROM erasure")}
 
-    def _step(self, noted: set[bytes]) -> float | None:
-        if WAITING in noted and PAGES not in noted and (now := self._monotonic()) >= self._rest_until:
-            self._change(done=[WAITING], then=[PAGES, STRAYS])
-            self._turn_began, self._rest_until = now, now + _MAX_COOLDOWN_SECONDS
+    def _step(self, pending: set[bytes]) -> float | None:
+        if (
+            DEFERRED_TRACES in pending
+            and PAGE_TRACES not in pending
+            and (now := self._monotonic()) >= self._cooldown_until
+        ):
+            self._update_tasks(done=[DEFERRED_TRACES], added=[PAGE_TRACES, STRAY_FILES])
+            self._pass_started_at, self._cooldown_until = now, now + _MAX_COOLDOWN_SECONDS
             return 0
-        if {WAITING, PAGES} <= noted:
-            self._change(done=[WAITING], then=[STRAYS])
+        if {DEFERRED_TRACES, PAGE_TRACES} <= pending:
+            self._update_tasks(done=[DEFERRED_TRACES], added=[STRAY_FILES])
             return 0
-        files = noted - {PAGES, STRAYS, BACKUPS, UNDER_WAY, WAITING}
-        if STRAYS in noted or files:
-            if STRAYS in noted:
+        files = pending - {PAGE_TRACES, STRAY_FILES, BACKUP_TRACES, PASS_IN_PROGRESS, DEFERRED_TRACES}
+        if STRAY_FILES in pending or files:
+            if STRAY_FILES in pending:
                 self._files.partials.remove_all()
                 self.remove_stray_files()
-            self._files.remove_all(self._unneeded(map(Cid, files)))
-            self._change(done=files | ({STRAYS} & noted))
+            self._files.remove_all(self._filter_unneeded_files(map(Cid, files)))
+            self._update_tasks(done=files | ({STRAY_FILES} & pending))
             return 0
-        if self._next is None and noted & {PAGES, UNDER_WAY}:
-            self._begin()
+        if self._next_offset is None and pending & {PAGE_TRACES, PASS_IN_PROGRESS}:
+            self._begin_page_pass()
             return _PAUSE_SECONDS
-        if self._next is not None:
-            return self._erase_pages(self._next)
+        if self._next_offset is not None:
+            return self._erase_pages(self._next_offset)
         return self._renew_backups()
 
-    def _change(self, *, done: Iterable[bytes], then: Iterable[bytes] = ()) -> None:
+    def _update_tasks(self, *, done: Iterable[bytes], added: Iterable[bytes] = ()) -> None:
         with self._connection:
             self._connection.execute("BEGIN IMMEDIATE")
             self._connection.executemany("DELETE FROM erasure WHERE cid = ?", [(cid,) for cid in done])
-            for cid in then:
-                file_unneeded(self._connection, cid)
+            for cid in added:
+                schedule_file_deletion(self._connection, cid)
 
-    def _begin(self) -> None:
+    def _begin_page_pass(self) -> None:
         with self._connection:
             self._connection.execute("BEGIN IMMEDIATE")
-            tidy_now(self._connection)
-        self._change(done=[PAGES], then=[UNDER_WAY])
-        self._next = 0
-        self._page_count = self._pragma("page_count")
+            purge_removed_documents(self._connection)
+        self._update_tasks(done=[PAGE_TRACES], added=[PASS_IN_PROGRESS])
+        self._next_offset = 0
+        self._page_count = self._read_pragma("page_count")
 
-    def _erase_pages(self, begin: int) -> float | None:
-        if begin == 0 and self._pragma("freelist_count"):
+    def _erase_pages(self, offset: int) -> float | None:
+        if offset == 0 and self._read_pragma("freelist_count"):
             with self._connection:
                 self._connection.execute("BEGIN IMMEDIATE")
-                release_database_pages(self._connection, _FREE_PAGES)
+                release_database_pages(self._connection, _PAGES_FREED_PER_STEP)
         # A page in the log would bring its unused bytes back.
-        if not self._fold_log("PASSIVE"):
+        if not self._checkpoint("PASSIVE"):
             return self._wait_for_reader()
-        count, before = self._pragma("page_count"), self._page_count
+        count, previous_count = self._read_pragma("page_count"), self._page_count
         self._page_count = count
-        if count < before:
+        if count < previous_count:
             # Pages moved into the part that this pass has finished.
-            self._next = 0
+            self._next_offset = 0
             return _PAUSE_SECONDS
-        if begin < self._pages.size:
-            self._next = self._pages.erase_unused(begin)
+        if offset < self._page_file.size:
+            self._next_offset = self._page_file.erase_unused(offset)
             # Cached pages would bring their unused bytes back too.
             self._connection.execute("PRAGMA shrink_memory")
             return _PAUSE_SECONDS
-        self._pages.sync()
-        if not self._fold_log("TRUNCATE"):
+        self._page_file.sync()
+        if not self._checkpoint("TRUNCATE"):
             return self._wait_for_reader()
-        self._next, self._tries = None, 0
+        self._next_offset, self._tries = None, 0
         # A backup in progress may predate the erasure.
         self._backup = None
-        self._change(done=[UNDER_WAY], then=[BACKUPS])
+        self._update_tasks(done=[PASS_IN_PROGRESS], added=[BACKUP_TRACES])
         return 0
 
     def _renew_backups(self) -> float | None:
@@ -214,43 +229,45 @@ class Eraser:
             self._backup = self._maintenance.back_up(replace_all=True)
         if not self._backup.done():
             return _PAUSE_SECONDS
-        made, self._backup = self._backup, None
+        backup, self._backup = self._backup, None
         try:
-            made.result()
+            backup.result()
         except Exception as error:
             self.problem = f"backups still contain deleted texts, because no new backup can be made: {error}"
             raise
         self.problem = None
-        self._change(done=[BACKUPS])
-        if (began := self._turn_began) is not None:
-            self._rest_until = min(self._rest_until, began + _REST_FACTOR * (self._monotonic() - began))
-            self._turn_began = None
+        self._update_tasks(done=[BACKUP_TRACES])
+        if (began := self._pass_started_at) is not None:
+            self._cooldown_until = min(
+                self._cooldown_until, began + _COOLDOWN_FACTOR * (self._monotonic() - began)
+            )
+            self._pass_started_at = None
         return 0
 
     def _wait_for_reader(self) -> float | None:
         # Waiting for a backup does not count, since it ends.
         self._tries += not self._maintenance.is_backing_up
         if self._tries < _MAX_TRIES:
-            return _READ_SECONDS
+            return _READER_RETRY_SECONDS
         log.event("store.erasure_delayed", LogLevel.WARNING, reason="the database is being read")
-        self._put_off = True
+        self._is_postponed = True
         return None
 
-    def _fold_log(self, how: str) -> bool:
+    def _checkpoint(self, mode: str) -> bool:
         """Checkpoint without waiting for readers, and tell whether it was complete."""
-        timeout = self._pragma("busy_timeout")
+        timeout = self._read_pragma("busy_timeout")
         self._connection.execute("PRAGMA busy_timeout = 0")
         try:
-            busy, frames, folded = self._connection.execute(f"PRAGMA wal_checkpoint({how})").fetchone()
+            busy, frames, checkpointed = self._connection.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
         finally:
             self._connection.execute(f"PRAGMA busy_timeout = {timeout}")
         # The log may be filled again within this turn, and then have another inode.
-        self._corruption.note_written()
-        return not busy and frames == folded
+        self._corruption.record_write()
+        return not busy and frames == checkpointed
 
-    def _pragma(self, name: str) -> int:
+    def _read_pragma(self, name: str) -> int:
         return int(self._connection.execute(f"PRAGMA {name}").fetchone()[0])
 
-    def _unneeded(self, cids: Iterable[Cid]) -> list[Cid]:
+    def _filter_unneeded_files(self, cids: Iterable[Cid]) -> list[Cid]:
         in_file = "SELECT 1 FROM block WHERE cid = ? AND place = ?"
-        return [c for c in cids if self._connection.execute(in_file, (c, IN_FILE)).fetchone() is None]
+        return [cid for cid in cids if self._connection.execute(in_file, (cid, IN_FILE)).fetchone() is None]

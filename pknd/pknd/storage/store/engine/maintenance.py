@@ -14,21 +14,21 @@ from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
 from pknd.storage.store.engine.backups import make_backup
-from pknd.storage.store.engine.corruption import CorruptionState, problem_of
+from pknd.storage.store.engine.corruption import CorruptionState, check_integrity
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
 from pknd.storage.store.engine.readers import open_checked_reader
 from pknd.storage.store.errors import StoreDamaged
 
-_CLOSE_SECONDS = 1.0
-_DUTY = 9
+_CLOSE_TIMEOUT_SECONDS = 1.0
+_PAUSE_TO_WORK_RATIO = 9
 """Ratio of pause to work, which leaves nine tenths of the disk's time to others."""
 _MIN_PAUSE_SECONDS = 0.1
-_FIRST_SECONDS = 1.0
+_FULL_SPEED_SECONDS = 1.0
 """There are no pauses in the first second, which is enough for most homes."""
 
 
-class Closing(Exception):
+class StoreClosing(Exception):
     """The store is being closed."""
 
 
@@ -36,16 +36,16 @@ class Maintenance:
     """Backups, one at a time, and one search for damage after the start."""
 
     def __init__(
-        self, path: Path, pages: PageFile, corruption: CorruptionState, now: Callable[[], int]
+        self, path: Path, page_file: PageFile, corruption: CorruptionState, now: Callable[[], int]
     ) -> None:
         self._now = now
         self._path = path
-        self._pages = pages
+        self._page_file = page_file
         self._corruption = corruption
-        self._one = threading.Lock()
+        self._backup_lock = threading.Lock()
         self._closing = threading.Event()
         self._threads: list[threading.Thread] = []
-        self._beginning = threading.Lock()
+        self._threads_lock = threading.Lock()
 
     def back_up(self, *, replace_all: bool = False) -> Future[Path]:
         """Begin a backup of the database. The result raises what `make_backup` raises."""
@@ -55,54 +55,54 @@ class Maintenance:
 
         def work() -> None:
             try:
-                with self._one:
-                    made = self._make(replace_all)
+                with self._backup_lock:
+                    backup_path = self._make_backup(replace_all)
             except BaseException as error:
-                future.set_exception(self._corruption.translated(error))
+                future.set_exception(self._corruption.translate_error(error))
             else:
-                future.set_result(made)
+                future.set_result(backup_path)
 
-        self._begin(work, "pkn-backup")
+        self._start_thread(work, "pkn-backup")
         return future
 
     @property
     def is_backing_up(self) -> bool:
-        return self._one.locked()
+        return self._backup_lock.locked()
 
-    def look_through(self) -> Future[None]:
+    def start_damage_check(self) -> Future[None]:
         """Start an incremental damage check. The future resolves after its first second.
 
         Any damage stops all writes.
         """
-        first: Future[None] = Future()
-        first.set_running_or_notify_cancel()
-        self._begin(lambda: self._look(first), "pkn-check")
-        return first
+        initial_check: Future[None] = Future()
+        initial_check.set_running_or_notify_cancel()
+        self._start_thread(lambda: self._scan_for_damage(initial_check), "pkn-check")
+        return initial_check
 
     def close(self) -> None:
         """Ask the threads to end, and wait a moment. Unfinished files are deleted at the next start."""
         self._closing.set()
-        deadline = time.perf_counter() + _CLOSE_SECONDS
+        deadline = time.perf_counter() + _CLOSE_TIMEOUT_SECONDS
         for thread in self._threads:
             thread.join(max(deadline - time.perf_counter(), 0))
 
-    def _begin(self, work: Callable[[], None], name: str) -> None:
+    def _start_thread(self, work: Callable[[], None], name: str) -> None:
         def run() -> None:
             system.lower_thread_priority()
             work()
 
         thread = threading.Thread(target=run, name=name, daemon=True)
         # The writer and the loop both begin backups. A thread that `close` misses keeps the database open.
-        with self._beginning:
+        with self._threads_lock:
             thread.start()
             self._threads = [*(other for other in self._threads if other.is_alive()), thread]
 
-    def _go_on(self) -> None:
+    def _raise_if_closing(self) -> None:
         if self._closing.is_set():
-            raise Closing("the store is closed")
+            raise StoreClosing("the store is closed")
 
-    def _make(self, replace_all: bool) -> Path:
-        self._go_on()
+    def _make_backup(self, replace_all: bool) -> Path:
+        self._raise_if_closing()
         self._corruption.check()
         with contextlib.closing(open_checked_reader(self._path, self._corruption)) as connection:
             return make_backup(
@@ -110,38 +110,40 @@ class Maintenance:
                 self._path.parent,
                 now=self._now(),
                 replace_all=replace_all,
-                go_on=self._go_on,
+                check_cancelled=self._raise_if_closing,
             )
 
-    def _look(self, first: Future[None]) -> None:
-        at, start = 0, time.perf_counter()
+    def _scan_for_damage(self, initial_check: Future[None]) -> None:
+        offset, start = 0, time.perf_counter()
         try:
-            while at < self._pages.size and self._corruption.damage is None:
-                began = time.perf_counter()
-                at = self._piece(at)
+            while offset < self._page_file.size and self._corruption.damage is None:
+                piece_start = time.perf_counter()
+                offset = self._check_piece(offset)
                 pause = 0.0
-                if began > start + _FIRST_SECONDS:
-                    pause = max((time.perf_counter() - began) * _DUTY, _MIN_PAUSE_SECONDS)
-                    if not first.done():
-                        first.set_result(None)
+                if piece_start > start + _FULL_SPEED_SECONDS:
+                    pause = max(
+                        (time.perf_counter() - piece_start) * _PAUSE_TO_WORK_RATIO, _MIN_PAUSE_SECONDS
+                    )
+                    if not initial_check.done():
+                        initial_check.set_result(None)
                 if self._closing.wait(pause):
                     return
-        except Closing:
+        except StoreClosing:
             return
         except (OSError, sqlite3.Error, StoreDamaged) as error:
             log.event("store.check_failed", LogLevel.WARNING, error=str(error))
         finally:
-            if not first.done():
-                first.set_result(None)
+            if not initial_check.done():
+                initial_check.set_result(None)
 
-    def _piece(self, begin: int) -> int:
+    def _check_piece(self, offset: int) -> int:
         try:
-            return self._pages.check(begin)
+            return self._page_file.check_piece(offset)
         except PageDamaged:
             # The page may have been read while it was written, so SQLite decides.
-            self._go_on()
+            self._raise_if_closing()
             with contextlib.closing(open_checked_reader(self._path, self._corruption)) as connection:
-                problem = problem_of(connection)
+                problem = check_integrity(connection)
             if problem is not None:
-                self._corruption.found(StoreDamaged(self._path, problem))
-            return self._pages.after(begin)
+                self._corruption.report_damage(StoreDamaged(self._path, problem))
+            return self._page_file.next_offset(offset)

@@ -12,12 +12,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 MIGRATIONS = sorted((Path(__file__).parents[1] / "migrations").glob("[0-9]*.sql"))
-_REQUESTS = """CREATE TABLE IF NOT EXISTS recomputation (
+_CREATE_RECOMPUTATION_SQL = """CREATE TABLE IF NOT EXISTS recomputation (
     name TEXT PRIMARY KEY, done INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID"""
 
 
-def count_applied(connection: sqlite3.Connection) -> int:
+def count_applied_migrations(connection: sqlite3.Connection) -> int:
     if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = '_sqlite_migrations'").fetchall():
         return 0
     return int(connection.execute("SELECT count(*) FROM _sqlite_migrations").fetchone()[0])
@@ -25,8 +25,8 @@ def count_applied(connection: sqlite3.Connection) -> int:
 
 def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) -> None:
     """Apply the missing migrations, each in a transaction."""
-    connection.execute(_REQUESTS)
-    applied = count_applied(connection)
+    connection.execute(_CREATE_RECOMPUTATION_SQL)
+    applied = count_applied_migrations(connection)
     if applied >= len(files):
         return
     # These take 3 MiB, and most starts do not need them.

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pkn_system import system
-from pknd.storage.store.engine.pages import Layout, is_tree, kind_in_map, unused_parts
+from pknd.storage.store.engine.pages import PageLayout, find_unused_ranges, is_btree_page, pointer_map_type
 
 PIECE_BYTES = 4 * 1024 * 1024
 """Bytes per step, about 10 ms of work that may delay a write."""
@@ -38,24 +38,24 @@ class PageFile:
         cuts do no harm. Raises PageDamaged or OSError.
         """
         end = begin
-        for place, page, parts in self._pages(begin):
-            for first, last in parts:
+        for page_offset, page, unused_ranges in self._read_pages(begin):
+            for first, last in unused_ranges:
                 if page.count(0, first, last) != last - first:
-                    system.write_at(self._descriptor, bytes(last - first), place + first)
-            end = place + len(page)
+                    system.write_at(self._descriptor, bytes(last - first), page_offset + first)
+            end = page_offset + len(page)
         return end
 
-    def check(self, begin: int) -> int:
+    def check_piece(self, begin: int) -> int:
         """Check one piece, and return the next offset.
 
         A concurrent write can make a page look damaged. Raises PageDamaged or OSError.
         """
         end = begin
-        for place, page, _ in self._pages(begin):
-            end = place + len(page)
+        for page_offset, page, _ in self._read_pages(begin):
+            end = page_offset + len(page)
         return end
 
-    def after(self, begin: int) -> int:
+    def next_offset(self, begin: int) -> int:
         """Return the offset of the next piece, without reading."""
         return begin + PIECE_BYTES
 
@@ -63,20 +63,23 @@ class PageFile:
         """Flush the erased bytes to disk."""
         system.sync_file(self._descriptor)
 
-    def _pages(self, begin: int) -> Iterator[tuple[int, bytes, list[tuple[int, int]]]]:
+    def _read_pages(self, begin: int) -> Iterator[tuple[int, bytes, list[tuple[int, int]]]]:
         """Yield offset, bytes and unused ranges of each page in a piece."""
-        layout = Layout.of(system.read_at(self._descriptor, 100, 0))
-        size = layout.size
+        layout = PageLayout.from_header(system.read_at(self._descriptor, 100, 0))
+        size = layout.page_size
         piece = system.read_at(self._descriptor, PIECE_BYTES, begin)
-        entries, map_page = b"", 0
-        for at in range(0, len(piece) - size + 1, size):
-            number, page = (begin + at) // size + 1, piece[at : at + size]
-            kind, its_map = None, layout.map_of(number)
-            parts: list[tuple[int, int]] = []
-            if its_map is not None and its_map != number and number != layout.lock_page:
-                if its_map != map_page:
-                    map_page, entries = its_map, system.read_at(self._descriptor, size, (its_map - 1) * size)
-                kind = kind_in_map(layout, entries, map_page, number)
-            if its_map != number and number != layout.lock_page and is_tree(kind, page):
-                parts = unused_parts(page, number, layout.usable)
-            yield begin + at, page, parts
+        entries, loaded_map = b"", 0
+        for offset in range(0, len(piece) - size + 1, size):
+            number, page = (begin + offset) // size + 1, piece[offset : offset + size]
+            kind, covering_map = None, layout.pointer_map_page(number)
+            unused_ranges: list[tuple[int, int]] = []
+            if covering_map is not None and covering_map != number and number != layout.lock_page:
+                if covering_map != loaded_map:
+                    loaded_map, entries = (
+                        covering_map,
+                        system.read_at(self._descriptor, size, (covering_map - 1) * size),
+                    )
+                kind = pointer_map_type(layout, entries, loaded_map, number)
+            if covering_map != number and number != layout.lock_page and is_btree_page(kind, page):
+                unused_ranges = find_unused_ranges(page, number, layout.usable_bytes)
+            yield begin + offset, page, unused_ranges

@@ -15,12 +15,12 @@ _HEADER_BYTES = 100
 _LOCK_BYTE = 0x4000_0000
 """The page with this byte is for locks, and holds nothing."""
 _MAP_ENTRY_BYTES = 5
-_INTERIOR, _LEAF = frozenset({2, 5}), frozenset({10, 13})
-_BTREE_ENTRIES = frozenset({1, 5})
+_INTERIOR_PAGE_TYPES, _LEAF_PAGE_TYPES = frozenset({2, 5}), frozenset({10, 13})
+_BTREE_MAP_TYPES = frozenset({1, 5})
 """Pointer map types of a B-tree's root and its other pages."""
-_MAP_ENTRIES = range(1, 6)
+_VALID_MAP_TYPES = range(1, 6)
 _TREE_HEADER = struct.Struct(">BHHHB")
-_FREE_HEADER = struct.Struct(">HH")
+_FREEBLOCK_HEADER = struct.Struct(">HH")
 
 
 class PageDamaged(Exception):
@@ -31,15 +31,15 @@ class PageDamaged(Exception):
 
 
 @value_class
-class Layout:
+class PageLayout:
     """Page size, usable bytes per page, and whether the file has pointer maps."""
 
-    size: int
-    usable: int
-    mapped: bool
+    page_size: int
+    usable_bytes: int
+    has_pointer_maps: bool
 
     @classmethod
-    def of(cls, header: bytes) -> Layout:
+    def from_header(cls, header: bytes) -> PageLayout:
         """Parse a header. Raises PageDamaged."""
         if len(header) < _HEADER_BYTES or not header.startswith(b"SQLite format 3\0"):
             raise PageDamaged(1, "no SQLite header")
@@ -49,58 +49,58 @@ class Layout:
             raise PageDamaged(1, f"a page cannot have {size} bytes")
         return cls(size, size - header[20], any(header[52:56]))
 
-    def map_of(self, number: int) -> int | None:
+    def pointer_map_page(self, number: int) -> int | None:
         """Return the pointer map page that covers a page, if any. A map page covers itself."""
-        if not self.mapped or number < 2:
+        if not self.has_pointer_maps or number < 2:
             return None
-        together = self.usable // _MAP_ENTRY_BYTES + 1
-        found = (number - 2) // together * together + 2
-        return found + 1 if found == self.lock_page else found
+        pages_per_map = self.usable_bytes // _MAP_ENTRY_BYTES + 1
+        map_page = (number - 2) // pages_per_map * pages_per_map + 2
+        return map_page + 1 if map_page == self.lock_page else map_page
 
     @property
     def lock_page(self) -> int:
-        return _LOCK_BYTE // self.size + 1
+        return _LOCK_BYTE // self.page_size + 1
 
 
-def kind_in_map(layout: Layout, entries: bytes, map_page: int, number: int) -> int:
+def pointer_map_type(layout: PageLayout, entries: bytes, map_page: int, number: int) -> int:
     """Return a page's type from its pointer map. Raises PageDamaged for an unknown type."""
-    at = _MAP_ENTRY_BYTES * (number - map_page - 1)
-    kind = entries[at] if 0 <= at < layout.usable else 0
-    if kind not in _MAP_ENTRIES:
+    offset = _MAP_ENTRY_BYTES * (number - map_page - 1)
+    kind = entries[offset] if 0 <= offset < layout.usable_bytes else 0
+    if kind not in _VALID_MAP_TYPES:
         raise PageDamaged(map_page, f"page {number} has the kind {kind}")
     return kind
 
 
-def is_tree(kind: int | None, page: bytes) -> bool:
+def is_btree_page(kind: int | None, page: bytes) -> bool:
     """Tell whether a page belongs to a B-tree. `kind` is its pointer map type, if any."""
     # Other pages start with a page number, whose first byte is 0 below 64 GiB.
-    return page[0] != 0 if kind is None else kind in _BTREE_ENTRIES
+    return page[0] != 0 if kind is None else kind in _BTREE_MAP_TYPES
 
 
-def unused_parts(page: bytes, number: int, usable: int) -> list[tuple[int, int]]:
+def find_unused_ranges(page: bytes, number: int, usable_bytes: int) -> list[tuple[int, int]]:
     """Return the unused (begin, end) ranges of a B-tree page. Raises PageDamaged."""
     start = _HEADER_BYTES if number == 1 else 0
-    kind, free, cells, content, _ = _TREE_HEADER.unpack_from(page, start)
-    if kind not in _LEAF and kind not in _INTERIOR:
+    kind, freeblock, cell_count, content_start, _ = _TREE_HEADER.unpack_from(page, start)
+    if kind not in _LEAF_PAGE_TYPES and kind not in _INTERIOR_PAGE_TYPES:
         raise PageDamaged(number, f"{kind} is no kind of page")
-    content = content or 65536
-    pointers = start + (8 if kind in _LEAF else 12)
-    gap = pointers + 2 * cells
-    if not gap <= content <= usable:
+    content_start = content_start or 65536
+    pointers_start = start + (8 if kind in _LEAF_PAGE_TYPES else 12)
+    gap_start = pointers_start + 2 * cell_count
+    if not gap_start <= content_start <= usable_bytes:
         raise PageDamaged(number, "its content begins outside of it")
-    if cells:
-        places = struct.unpack_from(f">{cells}H", page, pointers)
-        if min(places) < content or max(places) > usable - 4:
+    if cell_count:
+        cell_offsets = struct.unpack_from(f">{cell_count}H", page, pointers_start)
+        if min(cell_offsets) < content_start or max(cell_offsets) > usable_bytes - 4:
             raise PageDamaged(number, "a cell lies outside of its content")
-    parts = [(gap, content)] if gap < content else []
-    before = content - 1
-    while free:
-        if not before < free <= usable - 4:
+    ranges = [(gap_start, content_start)] if gap_start < content_start else []
+    previous_end = content_start - 1
+    while freeblock:
+        if not previous_end < freeblock <= usable_bytes - 4:
             raise PageDamaged(number, "its free blocks are in disorder")
-        following, length = _FREE_HEADER.unpack_from(page, free)
-        before = free + length - 1
-        if length < 4 or before >= usable:
+        next_freeblock, length = _FREEBLOCK_HEADER.unpack_from(page, freeblock)
+        previous_end = freeblock + length - 1
+        if length < 4 or previous_end >= usable_bytes:
             raise PageDamaged(number, "a free block ends outside of it")
-        parts.append((free + 4, free + length))
-        free = following
-    return parts
+        ranges.append((freeblock + 4, freeblock + length))
+        freeblock = next_freeblock
+    return ranges

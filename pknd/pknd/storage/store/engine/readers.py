@@ -48,33 +48,33 @@ class ReaderPool:
         self._path = path
         self._corruption = corruption
         self._executor = ThreadPoolExecutor(READER_THREADS, "pkn-read")
-        self._room = asyncio.Semaphore(MAX_WAITING_READS)
+        self._queue_slots = asyncio.Semaphore(MAX_WAITING_READS)
         self._local = threading.local()
         self._connections: list[sqlite3.Connection] = []
-        self._gate = threading.Condition()
+        self._state_changed = threading.Condition()
         self._closed = False
-        self._active = 0
+        self._active_reads = 0
 
     async def read(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        async with self._room:
+        async with self._queue_slots:
             return await asyncio.get_running_loop().run_in_executor(self._executor, self._run, work)
 
-    def read_now(self, work: Callable[[sqlite3.Connection], T]) -> T:
+    def read_blocking(self, work: Callable[[sqlite3.Connection], T]) -> T:
         """Run `work` in the calling thread, off the event loop."""
         return self._run(work)
 
     def release_memory(self) -> None:
         """Close all connections with their caches, unless a read is in progress. Reads open new ones."""
-        with self._gate:
-            if not self._active and not self._closed:
+        with self._state_changed:
+            if not self._active_reads and not self._closed:
                 self._close_connections()
 
     def close(self) -> None:
         """Block until accepted reads finish, then close the connections."""
         self._executor.shutdown()
-        with self._gate:
+        with self._state_changed:
             self._closed = True
-            self._gate.wait_for(lambda: self._active == 0)
+            self._state_changed.wait_for(lambda: self._active_reads == 0)
         self._close_connections()
 
     def _close_connections(self) -> None:
@@ -84,22 +84,22 @@ class ReaderPool:
         self._connections.clear()
 
     def _run(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        with self._gate:
+        with self._state_changed:
             if self._closed:
                 raise RuntimeError("the store is closed")
-            self._active += 1
+            self._active_reads += 1
         try:
-            return self._snapshot(work)
+            return self._run_in_snapshot(work)
         except (sqlite3.Error, OSError) as error:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_READONLY:
                 raise  # the work tried to write, which is a bug and not damage
-            raise self._corruption.translated(error) from error
+            raise self._corruption.translate_error(error) from error
         finally:
-            with self._gate:
-                self._active -= 1
-                self._gate.notify_all()
+            with self._state_changed:
+                self._active_reads -= 1
+                self._state_changed.notify_all()
 
-    def _snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
+    def _run_in_snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
         connection: sqlite3.Connection | None = getattr(self._local, "connection", None)
         if connection is None:
             connection = open_checked_reader(self._path, self._corruption)

@@ -14,18 +14,18 @@ from pathlib import Path
 
 from pkn_system import system
 
-REPAIRED_NAME = "repaired.db"
-WORK_NAME = "repairing"
-DAMAGED_NAME = "damaged"
+REPAIRED_DATABASE_NAME = "repaired.db"
+WORK_FOLDER_NAME = "repairing"
+DAMAGED_FOLDER_NAME = "damaged"
 
 
-def save_damaged(database: Path, *, now: int) -> Path:
+def save_damaged_database(database: Path, *, now: int) -> Path:
     """Give the database and its log second names in a new folder, and return it. `now` is in ms since 1970.
 
     Raises:
         OSError: there is no room for copies, on a volume without hard links.
     """
-    parent = database.parent / DAMAGED_NAME
+    parent = database.parent / DAMAGED_FOLDER_NAME
     parent.mkdir(mode=0o700, exist_ok=True)
     name = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
     folder, number = parent / name, 1
@@ -36,7 +36,7 @@ def save_damaged(database: Path, *, now: int) -> Path:
         except FileExistsError:
             number += 1
             folder = parent / f"{name}-{number}"
-    for path in (database, _beside(database, "-wal")):
+    for path in (database, _with_ending(database, "-wal")):
         if path.exists():
             link_or_copy(path, folder / path.name)
     system.sync_path(folder)
@@ -54,10 +54,10 @@ def link_or_copy(path: Path, target: Path) -> None:
         system.sync_path(target)
 
 
-def put_in_place(repaired: Path, database: Path) -> None:
+def install_repaired_database(repaired: Path, database: Path) -> None:
     """Replace the database by a repaired one, which is closed."""
     system.sync_path(repaired)
-    system.rename(repaired, database.with_name(REPAIRED_NAME))
+    system.rename(repaired, database.with_name(REPAIRED_DATABASE_NAME))
     system.sync_path(database.parent)
     finish_replacing(database)
 
@@ -66,27 +66,27 @@ def finish_replacing(database: Path) -> bool:
     """Finish a replacement that was begun, and return whether there was one. The caller holds the home's
     lock."""
     home = database.parent
-    repaired = home / REPAIRED_NAME
-    found = repaired.exists()
-    if found:
-        for path in (_beside(database, "-wal"), _beside(database, "-shm")):
+    repaired = home / REPAIRED_DATABASE_NAME
+    was_pending = repaired.exists()
+    if was_pending:
+        for path in (_with_ending(database, "-wal"), _with_ending(database, "-shm")):
             system.delete(path)
         system.sync_path(home)
         system.rename(repaired, database)
         system.sync_path(home)
-    if (home / WORK_NAME).exists():
-        shutil.rmtree(home / WORK_NAME)
-    return found
+    if (home / WORK_FOLDER_NAME).exists():
+        shutil.rmtree(home / WORK_FOLDER_NAME)
+    return was_pending
 
 
-def work_folder(home: Path) -> Path:
+def make_work_folder(home: Path) -> Path:
     """Make an empty folder to build a database in. `finish_replacing` deletes it after a crash."""
-    folder = home / WORK_NAME
+    folder = home / WORK_FOLDER_NAME
     with contextlib.suppress(FileNotFoundError):
         shutil.rmtree(folder)
     folder.mkdir(mode=0o700)
     return folder
 
 
-def _beside(database: Path, ending: str) -> Path:
+def _with_ending(database: Path, ending: str) -> Path:
     return database.with_name(database.name + ending)

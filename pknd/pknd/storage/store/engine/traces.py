@@ -6,21 +6,21 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
-from pknd.storage.store.engine.corruption import problem_of
+from pknd.storage.store.engine.corruption import check_integrity
 from pknd.storage.store.engine.page_file import PageFile
 
-PAGES = b""
+PAGE_TRACES = b""
 """Pseudo-CID for deleted data in unused page space."""
-STRAYS = b"\x00"
+STRAY_FILES = b"\x00"
 """Pseudo-CID for partial blocks and files without a row."""
-BACKUPS = b"\x01"
+BACKUP_TRACES = b"\x01"
 """Pseudo-CID for deleted data that only the backups still hold."""
-UNDER_WAY = b"\x02"
+PASS_IN_PROGRESS = b"\x02"
 """Pseudo-CID that replaces PAGES during a pass. A retraction meanwhile notes PAGES again and gets another
 pass."""
-WAITING = b"\x03"
+DEFERRED_TRACES = b"\x03"
 """Pseudo-CID for other people's deletions. It becomes PAGES and STRAYS when their turn comes."""
-_OLDEST_SCHEMA = 59
+_MIN_SCHEMA_VERSION = 59
 """Earlier databases may have another index. They are copied only before an upgrade, which a pass follows."""
 
 
@@ -30,20 +30,20 @@ def erase_from_copy(path: Path) -> str | None:
     No connection to it may write afterwards.
     """
     with closing(sqlite3.connect(path)) as db, db:
-        if db.execute("PRAGMA user_version").fetchone()[0] < _OLDEST_SCHEMA:
+        if db.execute("PRAGMA user_version").fetchone()[0] < _MIN_SCHEMA_VERSION:
             return None
         if not db.execute(
-            "SELECT 1 FROM erasure WHERE cid IN (?, ?, ?)", (PAGES, UNDER_WAY, WAITING)
+            "SELECT 1 FROM erasure WHERE cid IN (?, ?, ?)", (PAGE_TRACES, PASS_IN_PROGRESS, DEFERRED_TRACES)
         ).fetchall():
             return None
         # Most backups do not need the code of search.
-        from pknd.storage.store.index.index import tidy_now
+        from pknd.storage.store.index.index import purge_removed_documents
 
         db.executescript("PRAGMA secure_delete = ON; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")
-        tidy_now(db)
-    with closing(PageFile(path)) as pages:
-        begin = 0
-        while begin < pages.size:
-            begin = pages.erase_unused(begin)
+        purge_removed_documents(db)
+    with closing(PageFile(path)) as page_file:
+        position = 0
+        while position < page_file.size:
+            position = page_file.erase_unused(position)
     with closing(sqlite3.connect(path)) as db:
-        return problem_of(db)
+        return check_integrity(db)

@@ -15,29 +15,29 @@ import numpy as np
 import numpy.typing as npt
 
 from pkn_protocol.values import value_class
-from pknd.storage.store.engine.pages import Layout, PageDamaged
+from pknd.storage.store.engine.pages import PageDamaged, PageLayout
 
 _HEADER = struct.Struct(">8I")
 _FRAME_HEADER_BYTES = 24
 _MAGIC, _BIG_ENDIAN = 0x377F0682, 1
-_FRAMES_AT_ONCE = 1024
+_FRAMES_PER_BATCH = 1024
 _PAGE_SIZES = frozenset(1 << power for power in range(9, 17))
 
-_Words = npt.NDArray[np.uint32]
+_Uint32Array = npt.NDArray[np.uint32]
 
 
 @value_class
-class _Frames:
+class _FrameBatch:
     """Consecutive frames.
 
-    `sizes` is the database's page count for a commit frame, else 0. `sums_hold` marks checksums that follow
-    from the previous frame's.
+    `commit_sizes` is the database's page count for a commit frame, else 0. `valid_checksums` marks checksums
+    that follow from the previous frame's.
     """
 
-    pages: _Words
-    sizes: _Words
+    page_numbers: _Uint32Array
+    commit_sizes: _Uint32Array
     salts: npt.NDArray[np.uint64]
-    sums_hold: npt.NDArray[np.bool_]
+    valid_checksums: npt.NDArray[np.bool_]
     raw: npt.NDArray[np.uint8]
 
 
@@ -52,16 +52,16 @@ class LogDamage:
         return f"frame {self.frame} of its log is damaged, and whole transactions follow"
 
 
-def damage_in_log(log: Path, database: Path) -> LogDamage | None:
+def find_log_damage(log: Path, database: Path) -> LogDamage | None:
     """Find a damaged frame that was synced. Raises OSError.
 
     Only a frame after the end of its transaction proves that. Damage in the last transaction looks like a
     power cut.
     """
-    page_size = _page_size(log, database)
-    found = None if page_size is None else _damage(log, page_size)
+    page_size = _read_page_size(log, database)
+    damage = None if page_size is None else _scan_for_damage(log, page_size)
     # A daemon may have been writing the frame just then.
-    return found if found is not None and page_size and found == _damage(log, page_size) else None
+    return damage if damage is not None and page_size and damage == _scan_for_damage(log, page_size) else None
 
 
 def apply_log(log: Path, database: Path) -> None:
@@ -70,46 +70,46 @@ def apply_log(log: Path, database: Path) -> None:
     Raises:
         OSError: there is no room.
     """
-    page_size = _page_size(log, database)
+    page_size = _read_page_size(log, database)
     if page_size is None:
         return
     salts = _salts_in_header(log)
     with database.open("r+b") as file:
-        for frames in _read(log, page_size):
-            salts = _salts_of(frames) if salts is None else salts
-            for at in np.flatnonzero(frames.sums_hold & (frames.salts == salts)):
-                file.seek((int(frames.pages[at]) - 1) * page_size)
-                file.write(frames.raw[at, _FRAME_HEADER_BYTES:].tobytes())
+        for frames in _read_frames(log, page_size):
+            salts = _first_intact_salts(frames) if salts is None else salts
+            for index in np.flatnonzero(frames.valid_checksums & (frames.salts == salts)):
+                file.seek((int(frames.page_numbers[index]) - 1) * page_size)
+                file.write(frames.raw[index, _FRAME_HEADER_BYTES:].tobytes())
 
 
-def _damage(log: Path, page_size: int) -> LogDamage | None:
+def _scan_for_damage(log: Path, page_size: int) -> LogDamage | None:
     salts = _salts_in_header(log)
-    number, has_ended = 0, False
+    frame_number, is_past_commit = 0, False
     # A damaged header hides all frames.
-    bad = 1 if salts is None else 0
-    for frames in _read(log, page_size):
-        salts = _salts_of(frames) if salts is None else salts
-        ours = frames.salts == salts
-        for is_ours, holds, size in zip(
-            ours.tolist(), frames.sums_hold.tolist(), frames.sizes.tolist(), strict=True
+    first_bad_frame = 1 if salts is None else 0
+    for frames in _read_frames(log, page_size):
+        salts = _first_intact_salts(frames) if salts is None else salts
+        salt_matches = frames.salts == salts
+        for has_log_salts, is_valid, commit_size in zip(
+            salt_matches.tolist(), frames.valid_checksums.tolist(), frames.commit_sizes.tolist(), strict=True
         ):
-            number += 1
-            if has_ended and is_ours and holds:
-                return LogDamage(bad, salts or 0)
-            if not bad and not (is_ours and holds):
-                bad = number
-            has_ended = has_ended or bool(bad and is_ours and size)
+            frame_number += 1
+            if is_past_commit and has_log_salts and is_valid:
+                return LogDamage(first_bad_frame, salts or 0)
+            if not first_bad_frame and not (has_log_salts and is_valid):
+                first_bad_frame = frame_number
+            is_past_commit = is_past_commit or bool(first_bad_frame and has_log_salts and commit_size)
     return None
 
 
-def _page_size(log: Path, database: Path) -> int | None:
+def _read_page_size(log: Path, database: Path) -> int | None:
     """Return the page size from the database's header, else from the log's, else None."""
-    with database.open("rb") as file, log.open("rb") as other:
+    with database.open("rb") as database_file, log.open("rb") as log_file:
         try:
-            return Layout.of(file.read(100)).size
+            return PageLayout.from_header(database_file.read(100)).page_size
         except PageDamaged:
-            found = int.from_bytes(other.read(12)[8:], "big")
-    return found if found in _PAGE_SIZES else None
+            page_size = int.from_bytes(log_file.read(12)[8:], "big")
+    return page_size if page_size in _PAGE_SIZES else None
 
 
 def _salts_in_header(log: Path) -> int | None:
@@ -121,50 +121,55 @@ def _salts_in_header(log: Path) -> int | None:
         header = file.read(_HEADER.size)
     if len(header) < _HEADER.size:
         return None
-    words = np.frombuffer(header, _words_of(header), 6).reshape(1, 6)
+    words = np.frombuffer(header, _checksum_dtype(header), 6).reshape(1, 6)
     fields = _HEADER.unpack(header)
     if fields[0] | _BIG_ENDIAN != _MAGIC | _BIG_ENDIAN:
         return None
-    sums = _checksums(np.zeros((1, 2), np.uint32), words)
-    return (fields[4] << 32) + fields[5] if sums[0].tolist() == [*fields[6:]] else None
+    checksums = _checksums(np.zeros((1, 2), np.uint32), words)
+    return (fields[4] << 32) + fields[5] if checksums[0].tolist() == [*fields[6:]] else None
 
 
-def _words_of(header: bytes) -> str:
+def _checksum_dtype(header: bytes) -> str:
     """Return the dtype of checksum words, little-endian by default."""
     return ">u4" if header[:4] == (_MAGIC | _BIG_ENDIAN).to_bytes(4, "big") else "<u4"
 
 
-def _salts_of(frames: _Frames) -> int | None:
+def _first_intact_salts(frames: _FrameBatch) -> int | None:
     """Return the first intact frame's salts."""
-    intact = np.flatnonzero(frames.sums_hold)
+    intact = np.flatnonzero(frames.valid_checksums)
     return int(frames.salts[intact[0]]) if len(intact) else None
 
 
-def _read(log: Path, page_size: int) -> Iterator[_Frames]:
+def _read_frames(log: Path, page_size: int) -> Iterator[_FrameBatch]:
     """Yield a log's frames in batches."""
     frame_bytes = _FRAME_HEADER_BYTES + page_size
     with log.open("rb") as file:
         header = file.read(_HEADER.size)
         if len(header) < _HEADER.size:
             return
-        before, words = np.array([_HEADER.unpack(header)[6:]], np.uint32), _words_of(header)
-        while len(piece := file.read(_FRAMES_AT_ONCE * frame_bytes)) >= frame_bytes:
-            count = len(piece) // frame_bytes
-            raw = np.frombuffer(piece, np.uint8, count * frame_bytes).reshape(count, frame_bytes)
-            heads = raw[:, :_FRAME_HEADER_BYTES].copy().view(">u4").astype(np.uint32)
-            seeds = np.concatenate((before, heads[:-1, 4:]))
-            sums = _checksums(seeds, np.hstack((raw[:, :8], raw[:, _FRAME_HEADER_BYTES:])).view(words))
-            salts = heads[:, 2].astype(np.uint64) << np.uint64(32) | heads[:, 3]
-            holds = (sums == heads[:, 4:]).all(axis=1) & (heads[:, 0] != 0)
-            yield _Frames(heads[:, 0], heads[:, 1], salts, holds, raw)
-            before = heads[-1:, 4:]
+        previous_checksum, word_dtype = (
+            np.array([_HEADER.unpack(header)[6:]], np.uint32),
+            _checksum_dtype(header),
+        )
+        while len(chunk := file.read(_FRAMES_PER_BATCH * frame_bytes)) >= frame_bytes:
+            count = len(chunk) // frame_bytes
+            raw = np.frombuffer(chunk, np.uint8, count * frame_bytes).reshape(count, frame_bytes)
+            headers = raw[:, :_FRAME_HEADER_BYTES].copy().view(">u4").astype(np.uint32)
+            seeds = np.concatenate((previous_checksum, headers[:-1, 4:]))
+            checksums = _checksums(
+                seeds, np.hstack((raw[:, :8], raw[:, _FRAME_HEADER_BYTES:])).view(word_dtype)
+            )
+            salts = headers[:, 2].astype(np.uint64) << np.uint64(32) | headers[:, 3]
+            valid = (checksums == headers[:, 4:]).all(axis=1) & (headers[:, 0] != 0)
+            yield _FrameBatch(headers[:, 0], headers[:, 1], salts, valid, raw)
+            previous_checksum = headers[-1:, 4:]
 
 
-def _checksums(seeds: _Words, words: npt.NDArray[np.uint32]) -> _Words:
+def _checksums(seeds: _Uint32Array, words: npt.NDArray[np.uint32]) -> _Uint32Array:
     """Compute each frame's checksum from its seed."""
     columns = np.ascontiguousarray(words.T).astype(np.uint32)
     first, second = seeds[:, 0].copy(), seeds[:, 1].copy()
-    for at in range(0, len(columns), 2):
-        first += columns[at] + second
-        second += columns[at + 1] + first
+    for index in range(0, len(columns), 2):
+        first += columns[index] + second
+        second += columns[index + 1] + first
     return np.stack((first, second), axis=1)

@@ -25,21 +25,24 @@ MAX_WRITES_PER_COMMIT = 256
 
 @dataclass(slots=True, eq=False)
 class WriteJob:
-    """A queued write. An `alone` job runs between transactions. See `Store.write` for the others."""
+    """A queued write. An `outside_transaction` job runs between transactions.
+
+    See `Store.write` for the others.
+    """
 
     work: Work[Any]
     future: asyncio.Future[Any]
-    alone: bool = False
+    outside_transaction: bool = False
     large: bool = False
     quiet: bool = False
     result: Any = None
     error: BaseException | None = None
 
     @property
-    def shares(self) -> bool:
-        return not (self.alone or self.large)
+    def can_be_grouped(self) -> bool:
+        return not (self.outside_transaction or self.large)
 
-    def settle(self) -> None:
+    def resolve_future(self) -> None:
         if self.future.done():
             return
         if self.error is not None:
@@ -52,9 +55,10 @@ class GroupWriter:
     """The owner of the writer's connection. It refuses all work once damage is known.
 
     `announce` runs in the event loop before results are delivered. The others run in the writer's thread:
-    - `before_commit` ends each group's transaction, and `undone` follows if that fails.
-    - `after_commit` gets False after `quiet` or `alone` jobs. It returns the seconds until `when_idle`.
-    - `when_idle` returns the same or None, and first runs at the start.
+    - `before_commit` ends each group's transaction, and `on_rollback` follows if that fails.
+    - `after_commit` gets False after `quiet` or `outside_transaction` jobs. It returns the seconds until
+    `on_idle`.
+    - `on_idle` returns the same or None, and first runs at the start.
     """
 
     def __init__(
@@ -63,36 +67,36 @@ class GroupWriter:
         corruption: CorruptionState,
         *,
         before_commit: Callable[[], None],
-        undone: Callable[[], None],
+        on_rollback: Callable[[], None],
         after_commit: Callable[[bool], float | None],
         announce: Callable[[], None],
-        when_idle: Callable[[], float | None],
+        on_idle: Callable[[], float | None],
     ) -> None:
         self._connection = connection
         self._corruption = corruption
         self._before_commit = before_commit
-        self._undone = undone
+        self._on_rollback = on_rollback
         self._after_commit = after_commit
         self._announce = announce
-        self._when_idle = when_idle
+        self._on_idle = on_idle
         self._jobs: queue.SimpleQueue[WriteJob | None] = queue.SimpleQueue()
-        self._room = asyncio.Semaphore(MAX_WAITING_WRITES)
+        self._queue_slots = asyncio.Semaphore(MAX_WAITING_WRITES)
         self._closed = False
-        self._idle_after: float | None = 0
-        self._thread = threading.Thread(target=self._loop, name="pkn-write", daemon=True)
+        self._idle_timeout: float | None = 0
+        self._thread = threading.Thread(target=self._process_queue, name="pkn-write", daemon=True)
         self._thread.start()
 
     async def write(
-        self, work: Work[T], *, alone: bool = False, large: bool = False, quiet: bool = False
+        self, work: Work[T], *, outside_transaction: bool = False, large: bool = False, quiet: bool = False
     ) -> T:
         """Run `work` in the writer's thread; see `Store.write`."""
-        await self._room.acquire()
+        await self._queue_slots.acquire()
         if self._closed:
-            self._room.release()
+            self._queue_slots.release()
             raise RuntimeError("the store is closed")
-        job = WriteJob(work, asyncio.get_running_loop().create_future(), alone, large, quiet)
+        job = WriteJob(work, asyncio.get_running_loop().create_future(), outside_transaction, large, quiet)
         # Free the slot when the work ends, even if its caller was cancelled earlier.
-        job.future.add_done_callback(self._finished)
+        job.future.add_done_callback(self._on_job_done)
         self._jobs.put(job)
         result: T = await asyncio.shield(job.future)
         return result
@@ -104,81 +108,81 @@ class GroupWriter:
             self._jobs.put(None)
         self._thread.join()
 
-    def _finished(self, future: asyncio.Future[Any]) -> None:
-        self._room.release()
+    def _on_job_done(self, future: asyncio.Future[Any]) -> None:
+        self._queue_slots.release()
         if not future.cancelled():
             future.exception()  # mark it as retrieved, since the caller may be gone
 
-    def _loop(self) -> None:
-        following: WriteJob | None = None
-        ended = False
-        while not ended or following is not None:
+    def _process_queue(self) -> None:
+        next_job: WriteJob | None = None
+        is_closing = False
+        while not is_closing or next_job is not None:
             jobs: list[WriteJob] = []
-            if following is not None:
-                jobs, following = [following], None
+            if next_job is not None:
+                jobs, next_job = [next_job], None
             else:
                 try:
-                    first = self._jobs.get(timeout=self._idle_after)
+                    first_job = self._jobs.get(timeout=self._idle_timeout)
                 except queue.Empty:
-                    self._idle_after = None
+                    self._idle_timeout = None
                     # The next write reports the error.
                     with (
                         contextlib.suppress(StoreDamaged, OSError),
-                        self._corruption.writing(self._connection),
+                        self._corruption.guard_write(self._connection),
                     ):
-                        self._idle_after = self._when_idle()
+                        self._idle_timeout = self._on_idle()
                     continue
-                if first is None:
+                if first_job is None:
                     return
-                jobs = [first]
-            while jobs[0].shares and len(jobs) < MAX_WRITES_PER_COMMIT:
+                jobs = [first_job]
+            while jobs[0].can_be_grouped and len(jobs) < MAX_WRITES_PER_COMMIT:
                 try:
                     job = self._jobs.get_nowait()
                 except queue.Empty:
                     break
                 if job is None:
-                    ended = True
+                    is_closing = True
                     break
-                if not job.shares:
-                    following = job
+                if not job.can_be_grouped:
+                    next_job = job
                     break
                 jobs.append(job)
-            self._do(jobs)
+            self._run_jobs(jobs)
             # A job may hold a whole batch, and the next one may come in hours.
-            first = job = None
+            first_job = job = None
 
-    def _do(self, jobs: list[WriteJob]) -> None:
+    def _run_jobs(self, jobs: list[WriteJob]) -> None:
         try:
-            with self._corruption.writing(self._connection):
-                if jobs[0].alone:
-                    self._run_alone(jobs[0])
+            with self._corruption.guard_write(self._connection):
+                if jobs[0].outside_transaction:
+                    self._run_outside_transaction(jobs[0])
                 else:
-                    self._commit_together(jobs)
+                    self._commit_group(jobs)
         except BaseException as error:
             # Any error must reach the waiting callers and leave the thread running.
             for job in jobs:
                 job.error = job.error or error
-        self._settle(jobs)
+        self._deliver_results(jobs)
 
-    def _settle(self, jobs: list[WriteJob]) -> None:
-        def settle() -> None:
+    def _deliver_results(self, jobs: list[WriteJob]) -> None:
+        def deliver() -> None:
             self._announce()
             for job in jobs:
-                job.settle()
+                job.resolve_future()
 
         loops = {job.future.get_loop() for job in jobs}
         for loop in loops:
             with contextlib.suppress(RuntimeError):  # a closed loop has no waiters
-                loop.call_soon_threadsafe(settle)
+                loop.call_soon_threadsafe(deliver)
 
-    def _run_alone(self, job: WriteJob) -> None:
+    def _run_outside_transaction(self, job: WriteJob) -> None:
         try:
             job.result = job.work(self._connection)
         except Exception as error:
-            job.error = self._corruption.translated(error)
-        self._idle_after = self._after_commit(False)
+            job.error = self._corruption.translate_error(error)
+        self._idle_timeout = self._after_commit(False)
 
-    def _commit_together(self, jobs: list[WriteJob]) -> None:
+    def _commit_group(self, jobs: list[WriteJob]) -> None:
         connection = self._connection
         try:
             connection.execute("BEGIN IMMEDIATE")
@@ -187,13 +191,13 @@ class GroupWriter:
                 jobs[0].result = jobs[0].work(connection)
             else:
                 for job in jobs:
-                    self._run(job)
+                    self._run_in_savepoint(job)
             self._before_commit()
             self._corruption.check()
             connection.execute("COMMIT")
         except Exception as error:
-            self._undone()
-            failure = self._corruption.translated(error)
+            self._on_rollback()
+            failure = self._corruption.translate_error(error)
             for job in jobs:
                 job.error = failure
             return
@@ -201,9 +205,9 @@ class GroupWriter:
             if connection.in_transaction:
                 with contextlib.suppress(sqlite3.Error):
                     connection.execute("ROLLBACK")
-        self._idle_after = self._after_commit(not all(job.quiet for job in jobs))
+        self._idle_timeout = self._after_commit(not all(job.quiet for job in jobs))
 
-    def _run(self, job: WriteJob) -> None:
+    def _run_in_savepoint(self, job: WriteJob) -> None:
         """Run one job of a group in a savepoint.
 
         Raises StoreDamaged, or sqlite3.Error if SQLite aborted the transaction, as on a full disk. Both fail
@@ -216,7 +220,7 @@ class GroupWriter:
         except Exception as error:
             if not connection.in_transaction:
                 raise
-            job.error = self._corruption.translated(error)
+            job.error = self._corruption.translate_error(error)
             self._corruption.check()
             connection.execute("ROLLBACK TO job")
         connection.execute("RELEASE job")

@@ -15,22 +15,22 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.names import title_index_keys
-from pknd.storage.store.index.postings import IndexedTerms, Words, joined, postings_of
-from pknd.storage.store.index.restricted import StandIns, Subset
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.index.postings import IndexedTerms, Uint32Array, merge_postings, postings_of
+from pknd.storage.store.index.restricted import DocumentSubset, SubstitutePostings
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.sources.web_pages import saved_page
 
-_ROWS = (
+_SELECT_DOCUMENTS = (
     "SELECT doc, length, iif(has_page_sketch AND audience IS NOT 'private', block, NULL),"
     " author, audience, scope, document.lang"
     " FROM document CROSS JOIN record ON record.rowid = doc"
 )
-_CHANGED = "SELECT doc FROM document_change WHERE seq > ?"
-_KEPT = 3
+_SELECT_CHANGED = "SELECT doc FROM document_change WHERE seq > ?"
+_MAX_SNAPSHOTS = 3
 """Another thread may read an older snapshot, in which a row number means another record."""
 
 
-class Group(NamedTuple):
+class DocumentGroup(NamedTuple):
     """The facts that some documents have in common."""
 
     author: AuthorId
@@ -43,67 +43,86 @@ class _CatalogueSnapshot(NamedTuple):
     """The groups, numbered from 1, and each document's group and length after the change `seq`."""
 
     seq: int
-    groups: dict[Group, int]
-    numbers: Words
-    lengths: Words
-    stand_ins: StandIns
+    groups: dict[DocumentGroup, int]
+    group_numbers: Uint32Array
+    lengths: Uint32Array
+    stand_ins: SubstitutePostings
 
 
 class Catalogue:
     """Thread-safe list of all documents. After its first use it reads only those that have changed."""
 
     def __init__(self) -> None:
-        self._snapshots = deque[_CatalogueSnapshot](maxlen=_KEPT)
+        self._snapshots = deque[_CatalogueSnapshot](maxlen=_MAX_SNAPSHOTS)
         self._lock = threading.Lock()
 
-    def subset(self, db: sqlite3.Connection, is_readable: Callable[[Group], bool]) -> Subset:
-        _, groups, numbers, lengths, stand_ins = self._current(db)
-        counts = np.bincount(numbers, minlength=len(groups) + 1).tolist()
+    def readable_subset(
+        self, db: sqlite3.Connection, is_readable: Callable[[DocumentGroup], bool]
+    ) -> DocumentSubset:
+        _, groups, group_numbers, lengths, stand_ins = self._current_snapshot(db)
+        counts = np.bincount(group_numbers, minlength=len(groups) + 1).tolist()
         readable = {
             number: group for group, number in groups.items() if counts[number] and is_readable(group)
         }
-        chosen = np.zeros(len(counts), np.bool_)
-        chosen[[*readable]] = True
-        mask = chosen.take(numbers)
-        return Subset(
+        readable_flags = np.zeros(len(counts), np.bool_)
+        readable_flags[[*readable]] = True
+        mask = readable_flags.take(group_numbers)
+        return DocumentSubset(
             mask, int((lengths * mask).sum()), {group.lang for group in readable.values()}, stand_ins
         )
 
-    def _current(self, db: sqlite3.Connection) -> _CatalogueSnapshot:
-        first, last = db.execute(
+    def _current_snapshot(self, db: sqlite3.Connection) -> _CatalogueSnapshot:
+        first_seq, last_seq = db.execute(
             "SELECT coalesce((SELECT min(seq) FROM document_change), 1), coalesce(max(seq), 0)"
             " FROM document_change"
         ).fetchone()
         with self._lock:
-            usable = (snapshot for snapshot in self._snapshots if first - 1 <= snapshot.seq <= last)
-            found = max(usable, key=lambda snapshot: snapshot.seq, default=None)
-            if found is None or found.seq < last:
-                self._snapshots.append(found := _read(db, last, found))
-        return found
+            usable = (snapshot for snapshot in self._snapshots if first_seq - 1 <= snapshot.seq <= last_seq)
+            newest = max(usable, key=lambda snapshot: snapshot.seq, default=None)
+            if newest is None or newest.seq < last_seq:
+                self._snapshots.append(newest := _read_snapshot(db, last_seq, newest))
+        return newest
 
 
-def _read(db: sqlite3.Connection, seq: int, earlier: _CatalogueSnapshot | None) -> _CatalogueSnapshot:
+def _read_snapshot(
+    db: sqlite3.Connection, seq: int, earlier: _CatalogueSnapshot | None
+) -> _CatalogueSnapshot:
     [size] = db.execute("SELECT coalesce(max(doc), 0) + 2 FROM document").fetchone()
-    groups, numbers, lengths = dict[Group, int](), np.zeros(size, np.uint32), np.zeros(size, np.uint32)
-    docs, postings = earlier.stand_ins if earlier else StandIns()
+    groups, group_numbers, lengths = (
+        dict[DocumentGroup, int](),
+        np.zeros(size, np.uint32),
+        np.zeros(size, np.uint32),
+    )
+    docs, postings = earlier.stand_ins if earlier else SubstitutePostings()
     if earlier is None:
-        rows = db.execute(_ROWS)
+        rows = db.execute(_SELECT_DOCUMENTS)
     else:
-        groups, kept = dict(earlier.groups), min(size, len(earlier.numbers))
-        numbers[:kept], lengths[:kept] = earlier.numbers[:kept], earlier.lengths[:kept]
-        changed = [doc for (doc,) in db.execute(_CHANGED, (earlier.seq,))]
-        numbers[[doc for doc in changed if doc < size]] = 0
-        if gone := docs.intersection(changed):
-            docs, postings = docs - gone, postings.where(~np.isin(postings.docs, [*gone]))
-        rows = db.execute(f"{_ROWS} WHERE doc IN ({_CHANGED})", (earlier.seq,))
-    new = []
-    for doc, length, bookmark, *facts in rows:
-        numbers[doc], lengths[doc] = groups.setdefault(Group(*facts), len(groups) + 1), length
+        groups, overlap = dict(earlier.groups), min(size, len(earlier.group_numbers))
+        group_numbers[:overlap], lengths[:overlap] = (
+            earlier.group_numbers[:overlap],
+            earlier.lengths[:overlap],
+        )
+        changed = [doc for (doc,) in db.execute(_SELECT_CHANGED, (earlier.seq,))]
+        group_numbers[[doc for doc in changed if doc < size]] = 0
+        if stale_docs := docs.intersection(changed):
+            docs, postings = docs - stale_docs, postings.where(~np.isin(postings.docs, [*stale_docs]))
+        rows = db.execute(f"{_SELECT_DOCUMENTS} WHERE doc IN ({_SELECT_CHANGED})", (earlier.seq,))
+    new_stand_ins = []
+    for doc, length, bookmark_block, *group_fields in rows:
+        group_numbers[doc], lengths[doc] = (
+            groups.setdefault(DocumentGroup(*group_fields), len(groups) + 1),
+            length,
+        )
         # The index has all words of a saved web page, which only the user may read.
-        if bookmark and saved_page(db, record := decoded(bookmark)):
+        if bookmark_block and saved_page(db, record := decode_stored(bookmark_block)):
             terms = terms_of(record, page=page_words(record))
             names, lengths[doc] = title_index_keys(body_of(record)) | terms.names, terms.length
-            new.append(IndexedTerms(doc, terms.classes, terms.length, record.audience is None, names))
-    if new:
-        docs, postings = docs.union(terms.doc for terms in new), joined([postings, postings_of(new)])
-    return _CatalogueSnapshot(seq, groups, numbers, lengths, StandIns(docs, postings))
+            new_stand_ins.append(
+                IndexedTerms(doc, terms.classes, terms.length, record.audience is None, names)
+            )
+    if new_stand_ins:
+        docs, postings = (
+            docs.union(terms.doc for terms in new_stand_ins),
+            merge_postings([postings, postings_of(new_stand_ins)]),
+        )
+    return _CatalogueSnapshot(seq, groups, group_numbers, lengths, SubstitutePostings(docs, postings))

@@ -7,12 +7,12 @@ import sqlite3
 from pknd.storage.store.settings import INDEX_CHANGES
 
 
-def changes(db: sqlite3.Connection) -> int:
+def index_change_count(db: sqlite3.Connection) -> int:
     """Return the counter, which starts at 0."""
     return INDEX_CHANGES.get(db) or 0
 
 
-def count_change(db: sqlite3.Connection) -> None:
+def record_index_change(db: sqlite3.Connection) -> None:
     """Increment the counter, in the transaction of the change."""
     db.execute(
         "INSERT INTO setting (key, value) VALUES (?, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1",

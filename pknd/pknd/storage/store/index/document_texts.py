@@ -21,46 +21,46 @@ class DocumentText(NamedTuple):
         return missing_text(self.problem, in_part=bool(self.text))
 
 
-def _packed(text: str) -> bytes:
+def _compress(text: str) -> bytes:
     # Compress it, so that a peer's small file cannot expand on disk.
     return zlib.compress(text.encode(), 3)
 
 
-def put_text(db: sqlite3.Connection, doc: int, found: DocumentText) -> None:
+def put_text(db: sqlite3.Connection, doc: int, extracted: DocumentText) -> None:
     """Keep the text of an indexed document, which then counts as read."""
     db.execute(
         "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
-        (found.problem and found.problem.name, _packed(found.text), doc),
+        (extracted.problem and extracted.problem.name, _compress(extracted.text), doc),
     )
     db.execute("DELETE FROM unread_document WHERE doc = ?", (doc,))
 
 
-def read_later(db: sqlite3.Connection, *docs: int) -> None:
+def queue_for_reading(db: sqlite3.Connection, *docs: int) -> None:
     """Leave documents to the background reader."""
     statement = "INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = ?"
     db.executemany(statement, [(doc,) for doc in docs])
 
 
-def failed_with(db: sqlite3.Connection, *problems: Problem) -> list[int]:
+def documents_failed_with(db: sqlite3.Connection, *problems: Problem) -> list[int]:
     """List the documents that have one of some problems."""
     rows = db.execute("SELECT doc, problem FROM document_text WHERE problem IS NOT NULL")
     return [doc for doc, problem in rows if Problem[problem] in problems]
 
 
-def document_text(db: sqlite3.Connection, doc: int, *, most: int = 0) -> DocumentText | None:
-    """Read a text, or its first `most` bytes; None if the document was not read."""
+def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> DocumentText | None:
+    """Read a text, or its first `max_bytes` bytes; None if the document was not read."""
     row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()
     if row is None:
         return None
-    text = zlib.decompressobj().decompress(row[0], most).decode(errors="ignore")
+    text = zlib.decompressobj().decompress(row[0], max_bytes).decode(errors="ignore")
     return DocumentText(text, Problem[row[1]] if row[1] else None)
 
 
-def problems_of(db: sqlite3.Connection, author: AuthorId) -> list[tuple[int, Problem, bool]]:
+def extraction_problems(db: sqlite3.Connection, author: AuthorId) -> list[tuple[int, Problem, bool]]:
     """List an author's documents that lack text, by row, newest first, with whether they have some."""
     rows = db.execute(
         "SELECT doc, problem, length(text) > ? FROM document_text CROSS JOIN record ON record.rowid = doc"
         " WHERE problem IS NOT NULL AND author = ? ORDER BY doc DESC",
-        (len(_packed("")), author),
+        (len(_compress("")), author),
     )
     return [(doc, Problem[problem], bool(has_text)) for doc, problem, has_text in rows]

@@ -16,10 +16,10 @@ def is_doubted(db: sqlite3.Connection, author: AuthorId) -> bool:
 
 def doubted_among(db: sqlite3.Connection, authors: Collection[AuthorId]) -> frozenset[AuthorId]:
     """Return those of the authors whose sketches are not believed."""
-    keys = {DOUBTED_AUTHOR.of(author).key: author for author in authors}
-    rows = select_in(db, "SELECT key FROM setting WHERE key IN", list(keys))
-    return frozenset(keys[str(key)] for (key,) in rows)
+    authors_by_key = {DOUBTED_AUTHOR.of(author).key: author for author in authors}
+    rows = select_in(db, "SELECT key FROM setting WHERE key IN", list(authors_by_key))
+    return frozenset(authors_by_key[str(key)] for (key,) in rows)
 
 
-def all_doubted(db: sqlite3.Connection) -> frozenset[AuthorId]:
+def all_doubted_authors(db: sqlite3.Connection) -> frozenset[AuthorId]:
     return frozenset(AuthorId(bytes.fromhex(author)) for author in DOUBTED_AUTHOR.members(db))

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from pkn_protocol.records.ids import Cid
 
 
-def track_use(db: sqlite3.Connection, file: Cid) -> None:
+def queue_link_check(db: sqlite3.Connection, file: Cid) -> None:
     """Have a file's links checked. An attachment counts as unlinked until its first check."""
     db.execute(
         "INSERT INTO file_use (item, is_unlinked)"
@@ -26,7 +26,7 @@ def stale_files(db: sqlite3.Connection, limit: int) -> list[Cid]:
     return [file for (file,) in db.execute("SELECT item FROM file_use WHERE is_stale LIMIT ?", (limit,))]
 
 
-def put_use(db: sqlite3.Connection, file: Cid, keys: Collection[bytes], *, unlinked: bool) -> None:
+def put_link_check(db: sqlite3.Connection, file: Cid, keys: Collection[bytes], *, unlinked: bool) -> None:
     """Store the result of a check. It holds until an item in `keys` changes, or a link to a key is added."""
     db.execute("UPDATE file_use SET is_unlinked = ?, is_stale = 0 WHERE item = ?", (unlinked, file))
     db.execute("DELETE FROM file_use_key WHERE item = ?", (file,))

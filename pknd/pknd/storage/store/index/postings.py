@@ -3,11 +3,11 @@
 A posting has a stem (24 bits), a 32-bit entry (document x 8 + public x 4 + frequency class), and a one-byte
 length code. So it can be scored without reading its document.
 
-A **name posting** marks a stem in a title or tag. It has a separate key (`name_of`), its entry's highest bit
+A **name posting** marks a stem in a title or tag. It has a separate key (`name_key`), its entry's highest bit
 set, and a `pkn_protocol.search.names.Name` instead of the class.
 
-A **comment posting** marks a stem in a comment (`store.index.comments`). It has a separate key (`said_of`),
-and the second highest bit set.
+A **comment posting** marks a stem in a comment (`store.index.comments`). It has a separate key
+(`comment_key`), and the second highest bit set.
 """
 
 from __future__ import annotations
@@ -24,21 +24,21 @@ from pkn_protocol.text.sketch import length_code
 from pkn_protocol.text.sketches import Entries
 from pkn_protocol.values import value_class
 
-Words: TypeAlias = NDArray[np.uint32]
-Codes: TypeAlias = NDArray[np.uint8]
+Uint32Array: TypeAlias = NDArray[np.uint32]
+LengthCodes: TypeAlias = NDArray[np.uint8]
 
 _DOC_SHIFT = 3
-_PUBLIC = 4
+_PUBLIC_FLAG = 4
 CLASS_MASK = 3
-_NAMED = 1 << 31
-_SAID = 1 << 30
-MAX_DOCUMENT = (_SAID >> _DOC_SHIFT) - 1
+_NAME_FLAG = 1 << 31
+_COMMENT_FLAG = 1 << 30
+MAX_DOCUMENT = (_COMMENT_FLAG >> _DOC_SHIFT) - 1
 """Documents are rows of records; an entry has room for 134,217,727."""
-_NAME_BITS = 0x5A5A5A
+_NAME_KEY_MASK = 0x5A5A5A
 """An arbitrary mask that separates name postings from the long lists of the same words in texts."""
-_SAID_BITS = 0x3C3C3C
+_COMMENT_KEY_MASK = 0x3C3C3C
 """The same for comments."""
-_LITTLE = np.dtype("<u4")
+_LITTLE_ENDIAN_UINT32 = np.dtype("<u4")
 
 
 @value_class
@@ -56,108 +56,122 @@ class IndexedTerms:
 class Postings:
     """Parallel arrays, in ascending order of (stem, document)."""
 
-    stems: Words
-    entries: Words
-    codes: Codes
+    stems: Uint32Array
+    entries: Uint32Array
+    codes: LengthCodes
 
     def __len__(self) -> int:
         return len(self.stems)
 
     @property
-    def docs(self) -> Words:
+    def docs(self) -> Uint32Array:
         return documents_of(self.entries)
 
-    def where(self, kept: NDArray[np.bool_]) -> Postings:
-        return Postings(self.stems[kept], self.entries[kept], self.codes[kept])
+    def where(self, mask: NDArray[np.bool_]) -> Postings:
+        return Postings(self.stems[mask], self.entries[mask], self.codes[mask])
 
 
 @value_class
-class Sketched:
-    """A document that is found by a decoded sketch and a few `extra` stems, which count once each."""
+class SketchedDocument:
+    """A document that is found by a decoded sketch and a few `extra_stems` stems, which count once each."""
 
     doc: int
     length: int
     public: bool
-    extra: Collection[int] = ()
+    extra_stems: Collection[int] = ()
 
 
-def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries) -> Postings:
+def postings_of_sketches(documents: Sequence[SketchedDocument | None], decoded: Entries) -> Postings:
     """Build postings for documents in the order of their sketches, skipping None.
 
     Raises ValueError above MAX_DOCUMENT.
     """
-    lows = np.array([0 if one is None else _low(one.doc, public=one.public) for one in documents], np.uint32)
-    codes = np.array([0 if one is None else length_code(one.length) for one in documents], np.uint8)
-    kept = np.array([one is not None for one in documents], np.bool_)[decoded.owners]
-    owners = decoded.owners[kept]
-    found = Postings(
-        decoded.stems[kept], lows[owners] | decoded.classes[kept].astype(np.uint32), codes[owners]
+    base_entries = np.array(
+        [
+            0 if document is None else _base_entry(document.doc, public=document.public)
+            for document in documents
+        ],
+        np.uint32,
     )
-    added = [() if one is None else one.extra for one in documents]
-    if not any(added):
-        return ordered(found)
-    counts = np.fromiter(map(len, added), np.intp)
+    codes = np.array(
+        [0 if document is None else length_code(document.length) for document in documents], np.uint8
+    )
+    mask = np.array([document is not None for document in documents], np.bool_)[decoded.owners]
+    owners = decoded.owners[mask]
+    from_sketches = Postings(
+        decoded.stems[mask], base_entries[owners] | decoded.classes[mask].astype(np.uint32), codes[owners]
+    )
+    extra_stems = [() if document is None else document.extra_stems for document in documents]
+    if not any(extra_stems):
+        return sort_postings(from_sketches)
+    counts = np.fromiter(map(len, extra_stems), np.intp)
     extra = Postings(
-        np.fromiter(chain.from_iterable(added), np.uint32), lows.repeat(counts), codes.repeat(counts)
+        np.fromiter(chain.from_iterable(extra_stems), np.uint32),
+        base_entries.repeat(counts),
+        codes.repeat(counts),
     )
     # Sorting puts the highest class of a repeated stem last.
-    both = ordered(
+    combined = sort_postings(
         Postings(
-            np.concatenate([found.stems, extra.stems]),
-            np.concatenate([found.entries, extra.entries]),
-            np.concatenate([found.codes, extra.codes]),
+            np.concatenate([from_sketches.stems, extra.stems]),
+            np.concatenate([from_sketches.entries, extra.entries]),
+            np.concatenate([from_sketches.codes, extra.codes]),
         )
     )
-    names = both.stems.astype(np.uint64) << np.uint64(32) | both.docs
-    return both.where(np.append(names[1:] != names[:-1], True))
+    pair_keys = combined.stems.astype(np.uint64) << np.uint64(32) | combined.docs
+    return combined.where(np.append(pair_keys[1:] != pair_keys[:-1], True))
 
 
-def _low(doc: int, *, public: bool) -> int:
+def _base_entry(doc: int, *, public: bool) -> int:
     """Return the bits that a document's entries share."""
     if not 0 <= doc <= MAX_DOCUMENT:
         raise ValueError(f"document {doc} is beyond what postings can name")
-    return doc << _DOC_SHIFT | (_PUBLIC if public else 0)
+    return doc << _DOC_SHIFT | (_PUBLIC_FLAG if public else 0)
 
 
 def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
     """Build the documents' postings. Raises ValueError above MAX_DOCUMENT."""
     stems: list[int] = []
-    kinds: list[int] = []
+    classes: list[int] = []
     # Two values per document, for text and names.
-    lows: list[int] = []
+    base_entries: list[int] = []
     sizes: list[int] = []
-    for one in documents:
-        low = _low(one.doc, public=one.public)
-        stems += one.classes
-        kinds += one.classes.values()
-        stems += one.names
-        kinds += one.names.values()
-        lows += low, _NAMED | low
-        sizes += len(one.classes), len(one.names)
+    for document in documents:
+        base_entry = _base_entry(document.doc, public=document.public)
+        stems += document.classes
+        classes += document.classes.values()
+        stems += document.names
+        classes += document.names.values()
+        base_entries += base_entry, _NAME_FLAG | base_entry
+        sizes += len(document.classes), len(document.names)
     counts = np.array(sizes, np.intp)
-    entries = np.array(lows, np.uint32).repeat(counts) | np.frombuffer(bytes(kinds), np.uint8)
-    codes = np.array([length_code(one.length) for one in documents], np.uint8).repeat(2).repeat(counts)
-    numbers = np.array(stems, np.uint32)
-    numbers[entries >= _NAMED] ^= np.uint32(_NAME_BITS)
-    return ordered(Postings(numbers, entries, codes))
+    entries = np.array(base_entries, np.uint32).repeat(counts) | np.frombuffer(bytes(classes), np.uint8)
+    codes = (
+        np.array([length_code(document.length) for document in documents], np.uint8).repeat(2).repeat(counts)
+    )
+    keys = np.array(stems, np.uint32)
+    keys[entries >= _NAME_FLAG] ^= np.uint32(_NAME_KEY_MASK)
+    return sort_postings(Postings(keys, entries, codes))
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
     """Build comment postings, which have no classes. Raises ValueError above MAX_DOCUMENT."""
-    sizes = [len(one.classes) for one in comments]
-    stems = np.array([said_of(stem) for one in comments for stem in one.classes], np.uint32)
-    entries = np.array([_SAID | _low(one.doc, public=one.public) for one in comments], np.uint32)
-    codes = np.array([length_code(one.length) for one in comments], np.uint8)
-    return ordered(Postings(stems, np.repeat(entries, sizes), np.repeat(codes, sizes)))
+    sizes = [len(comment.classes) for comment in comments]
+    stems = np.array([comment_key(stem) for comment in comments for stem in comment.classes], np.uint32)
+    entries = np.array(
+        [_COMMENT_FLAG | _base_entry(comment.doc, public=comment.public) for comment in comments], np.uint32
+    )
+    codes = np.array([length_code(comment.length) for comment in comments], np.uint8)
+    return sort_postings(Postings(stems, np.repeat(entries, sizes), np.repeat(codes, sizes)))
 
 
-def ordered(postings: Postings, *, in_runs: bool = False) -> Postings:
-    """Sort postings. `in_runs` selects the stable sort, which merges sorted parts quickly."""
+def sort_postings(postings: Postings, *, has_sorted_parts: bool = False) -> Postings:
+    """Sort postings. `has_sorted_parts` selects the stable sort, which merges sorted parts quickly."""
     # Pack stem, entry and code into 64 bits, since sort is several times as fast as argsort.
     keys = postings.stems.astype(np.uint64) << np.uint64(40)
     keys |= postings.entries.astype(np.uint64) << np.uint64(8)
     keys |= postings.codes
-    keys.sort(kind="stable" if in_runs else None)
+    keys.sort(kind="stable" if has_sorted_parts else None)
     return Postings(
         (keys >> np.uint64(40)).astype(np.uint32),
         (keys >> np.uint64(8)).astype(np.uint32),
@@ -165,44 +179,44 @@ def ordered(postings: Postings, *, in_runs: bool = False) -> Postings:
     )
 
 
-def joined(parts: Iterable[Postings]) -> Postings:
+def merge_postings(parts: Iterable[Postings]) -> Postings:
     """Merge sorted postings."""
-    held = [part for part in parts if len(part)]
-    if len(held) == 1:
-        return held[0]
-    if not held:
+    non_empty = [part for part in parts if len(part)]
+    if len(non_empty) == 1:
+        return non_empty[0]
+    if not non_empty:
         return postings_of(())
-    return ordered(
+    return sort_postings(
         Postings(
-            np.concatenate([part.stems for part in held]),
-            np.concatenate([part.entries for part in held]),
-            np.concatenate([part.codes for part in held]),
+            np.concatenate([part.stems for part in non_empty]),
+            np.concatenate([part.entries for part in non_empty]),
+            np.concatenate([part.codes for part in non_empty]),
         ),
-        in_runs=True,
+        has_sorted_parts=True,
     )
 
 
-def name_of(stem: int) -> int:
+def name_key(stem: int) -> int:
     """Return the key of a stem's name postings."""
-    return stem ^ _NAME_BITS
+    return stem ^ _NAME_KEY_MASK
 
 
-def said_of(stem: int) -> int:
+def comment_key(stem: int) -> int:
     """Return the key of a stem's comment postings."""
-    return stem ^ _SAID_BITS
+    return stem ^ _COMMENT_KEY_MASK
 
 
-def names_begin(entries: Words) -> int:
+def first_name_index(entries: Uint32Array) -> int:
     """Return the index of the first name posting in one key's sorted entries."""
-    return _begin(entries, _NAMED)
+    return _first_flagged_index(entries, _NAME_FLAG)
 
 
-def comments_begin(entries: Words) -> int:
+def first_comment_index(entries: Uint32Array) -> int:
     """Return the index of the first comment posting. These lie between text and name postings."""
-    return _begin(entries, _SAID)
+    return _first_flagged_index(entries, _COMMENT_FLAG)
 
 
-def _begin(entries: Words, flag: int) -> int:
+def _first_flagged_index(entries: Uint32Array, flag: int) -> int:
     # Mostly all are of one kind.
     if not len(entries) or entries.item(-1) < flag:
         return len(entries)
@@ -211,41 +225,41 @@ def _begin(entries: Words, flag: int) -> int:
     return int(entries.searchsorted(np.uint32(flag)))
 
 
-def keys_of(stems: Words, docs: Words) -> NDArray[np.uint64]:
+def pack_pairs(stems: Uint32Array, docs: Uint32Array) -> NDArray[np.uint64]:
     """Pack each (stem, document) into one number."""
     return stems.astype(np.uint64) << np.uint64(32) | docs
 
 
-def documents_of(entries: Words) -> Words:
-    return (entries & np.uint32(_SAID - 1)) >> np.uint32(_DOC_SHIFT)
+def documents_of(entries: Uint32Array) -> Uint32Array:
+    return (entries & np.uint32(_COMMENT_FLAG - 1)) >> np.uint32(_DOC_SHIFT)
 
 
-def first_entry(docs: Words) -> Words:
+def lowest_entries(docs: Uint32Array) -> Uint32Array:
     """Return each document's lowest possible entry."""
     return docs << np.uint32(_DOC_SHIFT)
 
 
-def least_entry(entries: Words) -> Words:
+def clear_low_bits(entries: Uint32Array) -> Uint32Array:
     """Clear the public bit and class of entries."""
-    return entries & ~np.uint32(_PUBLIC | CLASS_MASK)
+    return entries & ~np.uint32(_PUBLIC_FLAG | CLASS_MASK)
 
 
-def classes_of(entries: Words) -> Words:
+def classes_of(entries: Uint32Array) -> Uint32Array:
     return entries & np.uint32(CLASS_MASK)
 
 
-def are_public(entries: Words) -> NDArray[np.bool_]:
-    public: NDArray[np.bool_] = (entries & np.uint32(_PUBLIC)) != 0
+def are_public(entries: Uint32Array) -> NDArray[np.bool_]:
+    public: NDArray[np.bool_] = (entries & np.uint32(_PUBLIC_FLAG)) != 0
     return public
 
 
-def words_of(blob: bytes) -> Words:
-    return np.frombuffer(blob, _LITTLE).astype(np.uint32, copy=False)
+def uint32s_from_blob(blob: bytes) -> Uint32Array:
+    return np.frombuffer(blob, _LITTLE_ENDIAN_UINT32).astype(np.uint32, copy=False)
 
 
-def codes_of(blob: bytes) -> Codes:
+def codes_from_blob(blob: bytes) -> LengthCodes:
     return np.frombuffer(blob, np.uint8)
 
 
-def blob_of(words: Words) -> bytes:
-    return words.astype(_LITTLE, copy=False).tobytes()
+def uint32s_to_blob(numbers: Uint32Array) -> bytes:
+    return numbers.astype(_LITTLE_ENDIAN_UINT32, copy=False).tobytes()

@@ -15,73 +15,79 @@ from numpy.typing import NDArray
 from pkn_protocol.text.accents import accented_spellings
 from pkn_protocol.text.inflection import word_stems
 from pknd.storage.store.index import recent, term_vectors, vocabulary
-from pknd.storage.store.index.index import IndexReader, Totals
-from pknd.storage.store.index.lists import PostingList
-from pknd.storage.store.index.postings import Codes, Postings, Words, documents_of, postings_of
+from pknd.storage.store.index.index import IndexReader, IndexTotals
+from pknd.storage.store.index.posting_lists import PostingList
+from pknd.storage.store.index.postings import LengthCodes, Postings, Uint32Array, documents_of, postings_of
 
-_FEW_DOCUMENTS = 500
+_MAX_SMALL_VIEW_DOCS = 500
 """Up to this number, reading their word lists is quicker than checking the words of the whole index."""
-_WORDS_AT_ONCE = 64
+_WORDS_PER_BATCH = 64
 
 
-class StandIns(NamedTuple):
+class SubstitutePostings(NamedTuple):
     """Documents whose stored postings do not count, and the postings that take their place."""
 
     docs: frozenset[int] = frozenset()
     postings: Postings = postings_of(())
 
 
-class Subset(NamedTuple):
+class DocumentSubset(NamedTuple):
     """A mask by document number that ends in False, and the total length and languages of its documents."""
 
     mask: NDArray[np.bool_]
     length: int
     languages: set[str]
-    stand_ins: StandIns = StandIns()
+    substitutes: SubstitutePostings = SubstitutePostings()
 
 
-def subset_of(db: sqlite3.Connection, docs: Collection[int]) -> Subset:
+def subset_of(db: sqlite3.Connection, docs: Collection[int]) -> DocumentSubset:
     rows = db.execute(
         "SELECT doc, length, lang FROM document WHERE doc IN (SELECT value FROM json_each(?))",
         (json.dumps([*docs]),),
     ).fetchall()
     mask = np.zeros(max(docs, default=0) + 2, np.bool_)
     mask[[doc for doc, _, _ in rows]] = True
-    return Subset(mask, sum(length for _, length, _ in rows), {lang for _, _, lang in rows})
+    return DocumentSubset(mask, sum(length for _, length, _ in rows), {lang for _, _, lang in rows})
 
 
 class RestrictedIndex(IndexReader):
     """Every posting, count, word and language comes from the subset. Limits apply after that."""
 
-    def __init__(self, db: sqlite3.Connection, subset: Subset) -> None:
+    def __init__(self, db: sqlite3.Connection, subset: DocumentSubset) -> None:
         super().__init__(db)
-        self.forgotten = set()
-        self._subset, self._count = subset, int(np.count_nonzero(subset.mask))
-        self._as_stored = subset.mask.copy()
-        self._as_stored[[*subset.stand_ins.docs]] = False
+        self.removed_docs = set()
+        self._subset, self._document_count = subset, int(np.count_nonzero(subset.mask))
+        self._stored_postings_mask = subset.mask.copy()
+        self._stored_postings_mask[[*subset.substitutes.docs]] = False
 
-    def look_up(self, stems: Iterable[int]) -> None:
-        new = set(stems).difference(self._known)
-        super().look_up(new)
-        stand_ins = self._subset.stand_ins
-        others = recent.postings_in([stand_ins.postings], [*new]) if new and stand_ins.docs else {}
-        for stem in new:
-            if self._known[stem] or stem in others:
-                parts = _within(self._as_stored, self._known[stem].parts()) + _within(
-                    self._subset.mask, others.get(stem, ())
-                )
-                self._known[stem] = PostingList(self._db, parts, ())
+    def prefetch(self, stems: Iterable[int]) -> None:
+        new_stems = set(stems).difference(self._posting_lists)
+        super().prefetch(new_stems)
+        substitutes = self._subset.substitutes
+        substitute_parts = (
+            recent.find_postings([substitutes.postings], [*new_stems])
+            if new_stems and substitutes.docs
+            else {}
+        )
+        for stem in new_stems:
+            if self._posting_lists[stem] or stem in substitute_parts:
+                parts = _apply_mask(
+                    self._stored_postings_mask, self._posting_lists[stem].all_postings()
+                ) + _apply_mask(self._subset.mask, substitute_parts.get(stem, ()))
+                self._posting_lists[stem] = PostingList(self._db, parts, ())
 
-    def counts(self, stems: Words) -> NDArray[np.int64]:
-        return _recounted(self, stems, super().counts(stems))
+    def document_counts(self, stems: Uint32Array) -> NDArray[np.int64]:
+        return _recount_in_view(self, stems, super().document_counts(stems))
 
-    def totals(self, *, public_only: bool = False) -> Totals:
-        return Totals(self._count, self._subset.length / self._count if self._subset.length else 1.0)
+    def totals(self, *, public_only: bool = False) -> IndexTotals:
+        return IndexTotals(
+            self._document_count, self._subset.length / self._document_count if self._subset.length else 1.0
+        )
 
     def languages(self) -> set[str]:
         return self._subset.languages - {""}
 
-    def within(self, docs: Words) -> Words:
+    def filter_documents(self, docs: Uint32Array) -> Uint32Array:
         return docs[self._subset.mask.take(docs, mode="clip")]
 
     def newest_with_hashes(self, hashes: bytes, langs: Sequence[str]) -> list[int]:
@@ -90,26 +96,30 @@ class RestrictedIndex(IndexReader):
             self._db, hashes, langs, lambda doc: doc < len(mask) and mask.item(doc)
         )
 
-    def own_words(self) -> str | None:
-        return self._words
+    def own_vocabulary(self) -> str | None:
+        return self._vocabulary
 
     @cached_property
-    def _words(self) -> str | None:
-        is_few = self._count <= _FEW_DOCUMENTS
-        return vocabulary.words_of(self._db, self._subset.mask.nonzero()[0].tolist()) if is_few else None
+    def _vocabulary(self) -> str | None:
+        is_small = self._document_count <= _MAX_SMALL_VIEW_DOCS
+        return (
+            vocabulary.read_word_lists(self._db, self._subset.mask.nonzero()[0].tolist())
+            if is_small
+            else None
+        )
 
-    def completions(self, beginning: str) -> list[str]:
-        if self._words is not None:
-            return vocabulary.completions_in(self._words, beginning)
+    def completions(self, prefix: str) -> list[str]:
+        if self._vocabulary is not None:
+            return vocabulary.completions_in(self._vocabulary, prefix)
         # The shortest first, since the stored frequencies count all documents.
-        words = sorted(sorted(vocabulary.words_beginning_with(self._db, beginning, most=None)), key=len)
-        return [*islice(self.present(words), vocabulary.MAX_COMPLETIONS)]
+        words = sorted(sorted(vocabulary.words_beginning_with(self._db, prefix, limit=None)), key=len)
+        return [*islice(self.filter_words(words), vocabulary.MAX_COMPLETIONS)]
 
-    def present(self, words: Sequence[str]) -> Iterator[str]:
-        return _present(self._db, self, words) if self._words is None else iter(words)
+    def filter_words(self, words: Sequence[str]) -> Iterator[str]:
+        return _words_in_view(self._db, self, words) if self._vocabulary is None else iter(words)
 
 
-class Remainder(NamedTuple):
+class Exclusion(NamedTuple):
     """The index without some public documents.
 
     `mask` ends in True, and is False for those alone. `documents` and `length` are their totals.
@@ -125,83 +135,89 @@ class Remainder(NamedTuple):
 class ReducedIndex(IndexReader):
     """The user's index as it would be without some documents. Unlike a `RestrictedIndex` it has comments."""
 
-    def __init__(self, db: sqlite3.Connection, remainder: Remainder) -> None:
+    def __init__(self, db: sqlite3.Connection, exclusion: Exclusion) -> None:
         super().__init__(db)
-        self._remainder = remainder
+        self._exclusion = exclusion
 
-    def look_up(self, stems: Iterable[int]) -> None:
-        new = set(stems).difference(self._known)
-        super().look_up(new)
-        for stem in new:
-            if self._known[stem]:
-                parts = _within(self._remainder.mask, self._known[stem].parts())
-                self._known[stem] = PostingList(self._db, parts, ())
+    def prefetch(self, stems: Iterable[int]) -> None:
+        new_stems = set(stems).difference(self._posting_lists)
+        super().prefetch(new_stems)
+        for stem in new_stems:
+            if self._posting_lists[stem]:
+                parts = _apply_mask(self._exclusion.mask, self._posting_lists[stem].all_postings())
+                self._posting_lists[stem] = PostingList(self._db, parts, ())
 
-    def counts(self, stems: Words) -> NDArray[np.int64]:
-        return _recounted(self, stems, super().counts(stems))
+    def document_counts(self, stems: Uint32Array) -> NDArray[np.int64]:
+        return _recount_in_view(self, stems, super().document_counts(stems))
 
-    def totals(self, *, public_only: bool = False) -> Totals:
-        whole = super().totals(public_only=public_only)
-        documents = whole.documents - self._remainder.documents
-        length = round(whole.mean_length * whole.documents) - self._remainder.length
-        return Totals(documents, length / documents if documents > 0 and length > 0 else 1.0)
+    def totals(self, *, public_only: bool = False) -> IndexTotals:
+        full_totals = super().totals(public_only=public_only)
+        documents = full_totals.documents - self._exclusion.documents
+        length = round(full_totals.mean_length * full_totals.documents) - self._exclusion.length
+        return IndexTotals(documents, length / documents if documents > 0 and length > 0 else 1.0)
 
     def languages(self) -> set[str]:
-        return self._remainder.languages - {""}
+        return self._exclusion.languages - {""}
 
-    def within(self, docs: Words) -> Words:
-        return docs[self._remainder.mask.take(docs, mode="clip")]
+    def filter_documents(self, docs: Uint32Array) -> Uint32Array:
+        return docs[self._exclusion.mask.take(docs, mode="clip")]
 
-    def completions(self, beginning: str) -> list[str]:
+    def completions(self, prefix: str) -> list[str]:
         # The words of other documents match nothing here. They only must not take all places.
-        words = super().completions(beginning)
+        words = super().completions(prefix)
         if len(words) < vocabulary.MAX_COMPLETIONS:
             return words
-        words = vocabulary.words_beginning_with(self._db, beginning, most=None)
-        return [*islice(self.present(words), vocabulary.MAX_COMPLETIONS)]
+        words = vocabulary.words_beginning_with(self._db, prefix, limit=None)
+        return [*islice(self.filter_words(words), vocabulary.MAX_COMPLETIONS)]
 
-    def present(self, words: Sequence[str]) -> Iterator[str]:
-        return _present(self._db, self, words)
+    def filter_words(self, words: Sequence[str]) -> Iterator[str]:
+        return _words_in_view(self._db, self, words)
 
 
 class ExtendedIndex(IndexReader):
-    """The whole index, in which a prefix has at least the words that it has in a `core` of it."""
+    """The whole index, in which a prefix has at least the words that it has in a `get_core` of it."""
 
-    def __init__(self, db: sqlite3.Connection, core: Callable[[], IndexReader]) -> None:
+    def __init__(self, db: sqlite3.Connection, get_core: Callable[[], IndexReader]) -> None:
         super().__init__(db)
-        self._core = core
+        self._get_core = get_core
 
-    def completions(self, beginning: str) -> list[str]:
-        words = super().completions(beginning)
+    def completions(self, prefix: str) -> list[str]:
+        words = super().completions(prefix)
         if len(words) < vocabulary.MAX_COMPLETIONS:
             return words
-        return [*dict.fromkeys((*self._core().completions(beginning), *words))]
+        return [*dict.fromkeys((*self._get_core().completions(prefix), *words))]
 
 
-def _recounted(index: IndexReader, stems: Words, counts: NDArray[np.int64]) -> NDArray[np.int64]:
+def _recount_in_view(index: IndexReader, stems: Uint32Array, counts: NDArray[np.int64]) -> NDArray[np.int64]:
     """Correct the stored counts of some stems by the lists of a view."""
-    present = stems[counts > 0].tolist()
-    index.look_up(present)
-    counts[counts > 0] = [len(index.list_of(stem)) for stem in present]
+    counted_stems = stems[counts > 0].tolist()
+    index.prefetch(counted_stems)
+    counts[counts > 0] = [len(index.posting_list(stem)) for stem in counted_stems]
     return counts
 
 
-def _present(db: sqlite3.Connection, index: IndexReader, words: Sequence[str]) -> Iterator[str]:
+def _words_in_view(db: sqlite3.Connection, index: IndexReader, words: Sequence[str]) -> Iterator[str]:
     langs = {*index.languages(), "en"}
-    for start in range(0, len(words), _WORDS_AT_ONCE):
+    for start in range(0, len(words), _WORDS_PER_BATCH):
         # The listed words have lost their accents.
         stems = {
             word: word_stems(word, langs).union(spelling.stem for spelling in accented_spellings(word, langs))
-            for word in words[start : start + _WORDS_AT_ONCE]
+            for word in words[start : start + _WORDS_PER_BATCH]
         }
-        index.look_up(chain.from_iterable(stems.values()))
-        yield from (word for word in stems if vocabulary.has_word(db, index.documents(stems[word]), word))
+        index.prefetch(chain.from_iterable(stems.values()))
+        yield from (
+            word for word in stems if vocabulary.has_word(db, index.documents_with_any(stems[word]), word)
+        )
 
 
-def _within(mask: NDArray[np.bool_], parts: Iterable[tuple[Words, Codes]]) -> list[tuple[Words, Codes]]:
-    found = []
+def _apply_mask(
+    mask: NDArray[np.bool_], parts: Iterable[tuple[Uint32Array, LengthCodes]]
+) -> list[tuple[Uint32Array, LengthCodes]]:
+    masked_parts = []
     for entries, codes in parts:
-        [kept] = mask.take(documents_of(entries), mode="clip").nonzero()
-        if len(kept):
-            found.append((entries, codes) if len(kept) == len(entries) else (entries[kept], codes[kept]))
-    return found
+        [indices] = mask.take(documents_of(entries), mode="clip").nonzero()
+        if len(indices):
+            masked_parts.append(
+                (entries, codes) if len(indices) == len(entries) else (entries[indices], codes[indices])
+            )
+    return masked_parts

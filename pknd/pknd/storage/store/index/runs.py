@@ -20,33 +20,33 @@ from numpy.typing import NDArray
 from pkn_protocol.number_sets import are_among, distinct
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.postings import (
-    Codes,
+    LengthCodes,
     Postings,
-    Words,
+    Uint32Array,
     are_public,
-    blob_of,
-    codes_of,
-    joined,
-    keys_of,
-    words_of,
+    codes_from_blob,
+    merge_postings,
+    pack_pairs,
+    uint32s_from_blob,
+    uint32s_to_blob,
 )
 
 CHUNK_POSTINGS = 8192
 """Postings per chunk, unless one stem has more. These 40 KiB bound the cost of a rare word."""
 FAN_IN = 4
 """Runs of one level that merge into one of the next."""
-STEP_POSTINGS = 256 * 1024
+MERGE_STEP_POSTINGS = 256 * 1024
 """Postings merged per transaction, in tens of milliseconds."""
 _MAX_STEM = 1 << 24
-_WORD = struct.Struct("<I")
+_UINT32 = struct.Struct("<I")
 
 
 @value_class
 class _Chunk:
     rowid: int
     run: int
-    first: int
-    last: int
+    first_stem: int
+    last_stem: int
     count: int
 
 
@@ -57,7 +57,7 @@ def write_run(db: sqlite3.Connection, postings: Postings, *, level: int) -> int:
     return number
 
 
-def runs(db: sqlite3.Connection) -> list[int]:
+def list_runs(db: sqlite3.Connection) -> list[int]:
     return [run for (run,) in db.execute("SELECT run FROM posting_run")]
 
 
@@ -67,112 +67,120 @@ class PostingSpan(NamedTuple):
     chunk: int
     start: int
     end: int
-    public: int
+    public_count: int
 
-    def read(self, db: sqlite3.Connection) -> tuple[Words, Codes]:
+    def read(self, db: sqlite3.Connection) -> tuple[Uint32Array, LengthCodes]:
         """Read only this range's entries and length codes."""
         with db.blobopen("posting", "entries", self.chunk, readonly=True) as blob:
             blob.seek(4 * self.start)
-            entries = words_of(blob.read(4 * (self.end - self.start)))
+            entries = uint32s_from_blob(blob.read(4 * (self.end - self.start)))
         with db.blobopen("posting", "codes", self.chunk, readonly=True) as blob:
             blob.seek(self.start)
-            codes = codes_of(blob.read(self.end - self.start))
+            codes = codes_from_blob(blob.read(self.end - self.start))
         return entries, codes
 
 
-def places_of(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[PostingSpan]]:
+def find_spans(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[PostingSpan]]:
     """Locate the stems' postings in all runs, without reading them."""
-    found: dict[int, list[PostingSpan]] = {}
-    for stem, chunk, held, ends, publics in db.execute(
+    spans: dict[int, list[PostingSpan]] = {}
+    for stem, chunk, chunk_stems, ends, public_counts in db.execute(
         "SELECT stem.value, chunk.rowid, stems, ends, publics FROM json_each(?) AS stem"
         " CROSS JOIN posting_run CROSS JOIN posting AS chunk ON chunk.rowid = (SELECT rowid FROM posting"
         "  WHERE run = posting_run.run AND first <= stem.value ORDER BY first DESC LIMIT 1)",
         (json.dumps(stems),),
     ):
-        pattern = _WORD.pack(stem)
-        at = held.find(pattern)
-        while at > 0 and at % _WORD.size:
-            at = held.find(pattern, at + 1)
-        if at >= 0:
-            [start] = _WORD.unpack_from(ends, at - _WORD.size) if at else [0]
-            [end], [public] = _WORD.unpack_from(ends, at), _WORD.unpack_from(publics, at)
-            found.setdefault(stem, []).append(PostingSpan(chunk, start, end, public))
-    return found
+        pattern = _UINT32.pack(stem)
+        offset = chunk_stems.find(pattern)
+        while offset > 0 and offset % _UINT32.size:
+            offset = chunk_stems.find(pattern, offset + 1)
+        if offset >= 0:
+            [start] = _UINT32.unpack_from(ends, offset - _UINT32.size) if offset else [0]
+            [end], [public_count] = (
+                _UINT32.unpack_from(ends, offset),
+                _UINT32.unpack_from(public_counts, offset),
+            )
+            spans.setdefault(stem, []).append(PostingSpan(chunk, start, end, public_count))
+    return spans
 
 
-def counts_of(db: sqlite3.Connection, run: int, stems: Words) -> NDArray[np.int64]:
+def count_postings(db: sqlite3.Connection, run: int, stems: Uint32Array) -> NDArray[np.int64]:
     """Count a run's postings for each sorted stem, reading each chunk once."""
-    found = np.zeros(len(stems), np.int64)
-    place = 0
-    while place < len(stems):
+    stem_counts = np.zeros(len(stems), np.int64)
+    start = 0
+    while start < len(stems):
         row = db.execute(
             "SELECT last, stems, ends FROM posting WHERE run = ? AND first <= ? ORDER BY first DESC LIMIT 1",
-            (run, int(stems[place])),
+            (run, int(stems[start])),
         ).fetchone()
-        if row is None or row[0] < stems[place]:
-            place += 1
+        if row is None or row[0] < stems[start]:
+            start += 1
             continue
         end = int(np.searchsorted(stems, np.uint32(row[0]), "right"))
-        held, counts = words_of(row[1]), np.diff(words_of(row[2]), prepend=np.uint32(0))
-        where = np.minimum(np.searchsorted(held, stems[place:end]), len(held) - 1)
-        found[place:end] = np.where(held[where] == stems[place:end], counts[where], 0)
-        place = end
-    return found
+        chunk_stems, counts = (
+            uint32s_from_blob(row[1]),
+            np.diff(uint32s_from_blob(row[2]), prepend=np.uint32(0)),
+        )
+        positions = np.minimum(np.searchsorted(chunk_stems, stems[start:end]), len(chunk_stems) - 1)
+        stem_counts[start:end] = np.where(chunk_stems[positions] == stems[start:end], counts[positions], 0)
+        start = end
+    return stem_counts
 
 
 def is_merge_due(db: sqlite3.Connection) -> bool:
-    return _merging(db) is not None or _crowded_level(db) is not None
+    return _active_merge(db) is not None or _lowest_full_level(db) is not None
 
 
-def merge_some(db: sqlite3.Connection, forgotten: Collection[int]) -> None:
+def advance_merge(db: sqlite3.Connection, removed_docs: Collection[int]) -> None:
     """Continue a merge, or start one at a full level, omitting removed documents."""
-    merging, crowded = _merging(db), _crowded_level(db)
-    if merging is None and crowded is None:
+    active_merge, full_level = _active_merge(db), _lowest_full_level(db)
+    if active_merge is None and full_level is None:
         return
     # Small merges do not wait for a large one.
-    if crowded is not None and (merging is None or crowded < merging[0]):
-        target = _new_run(db, crowded + 1)
+    if full_level is not None and (active_merge is None or full_level < active_merge[0]):
+        target = _new_run(db, full_level + 1)
         db.execute(
             "UPDATE posting_run SET target = ? WHERE run IN (SELECT run FROM posting_run WHERE level = ?"
             " AND target IS NULL ORDER BY run LIMIT ?)",
-            (target, crowded, FAN_IN),
+            (target, full_level, FAN_IN),
         )
-    elif merging is not None:
-        target = merging[1]
-    _merge_step(db, target, forgotten)
+    elif active_merge is not None:
+        target = active_merge[1]
+    _merge_step(db, target, removed_docs)
 
 
 def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
     """Delete any number of documents from all runs, in one pass over the chunks."""
-    gone = np.array(sorted(docs), np.uint32)
-    for chunk in _chunks(db, "1", ()):
-        postings = _read(db, chunk)
-        _keep(db, chunk, postings, ~are_among(postings.docs, gone))
+    dropped_docs = np.array(sorted(docs), np.uint32)
+    for chunk in _select_chunks(db, "1", ()):
+        postings = _read_chunk(db, chunk)
+        _filter_chunk(db, chunk, postings, ~are_among(postings.docs, dropped_docs))
 
 
-def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
+def drop_postings(db: sqlite3.Connection, stems: Uint32Array, docs: Uint32Array) -> None:
     """Delete the postings named by parallel arrays, reading only their chunks."""
-    gone, ordered = keys_of(stems, docs), np.sort(stems)
-    for chunk in _chunks(db, "1", ()):
-        at = int(np.searchsorted(ordered, chunk.first))
-        if at < len(ordered) and ordered[at] <= chunk.last:
-            postings = _read(db, chunk)
-            _keep(db, chunk, postings, ~are_named(postings, gone, docs))
+    dropped_keys, sorted_stems = pack_pairs(stems, docs), np.sort(stems)
+    for chunk in _select_chunks(db, "1", ()):
+        position = int(np.searchsorted(sorted_stems, chunk.first_stem))
+        if position < len(sorted_stems) and sorted_stems[position] <= chunk.last_stem:
+            postings = _read_chunk(db, chunk)
+            _filter_chunk(db, chunk, postings, ~match_pairs(postings, dropped_keys, docs))
 
 
-def are_named(postings: Postings, keys: NDArray[np.uint64], docs: Words) -> NDArray[np.bool_]:
-    """Mark the postings with one of some `keys_of` these documents."""
+def match_pairs(postings: Postings, keys: NDArray[np.uint64], docs: Uint32Array) -> NDArray[np.bool_]:
+    """Mark the postings with one of some `pack_pairs` these documents."""
     # The documents of a batch lie close together, so few postings need the look-up.
-    owners = postings.docs
-    named: NDArray[np.bool_] = (owners >= docs.min()) & (owners <= docs.max())
-    named[named.copy()] = are_among(keys_of(postings.stems[named], owners[named]), keys)
-    return named
+    posting_docs = postings.docs
+    mask: NDArray[np.bool_] = (posting_docs >= docs.min()) & (posting_docs <= docs.max())
+    mask[mask.copy()] = are_among(pack_pairs(postings.stems[mask], posting_docs[mask]), keys)
+    return mask
 
 
-def _keep(db: sqlite3.Connection, chunk: _Chunk, postings: Postings, kept: NDArray[np.bool_]) -> None:
-    if not kept.all():
+def _filter_chunk(
+    db: sqlite3.Connection, chunk: _Chunk, postings: Postings, keep_mask: NDArray[np.bool_]
+) -> None:
+    if not keep_mask.all():
         db.execute("DELETE FROM posting WHERE rowid = ?", (chunk.rowid,))
-        _write_chunks(db, chunk.run, postings.where(kept))
+        _write_chunks(db, chunk.run, postings.where(keep_mask))
 
 
 def _new_run(db: sqlite3.Connection, level: int) -> int:
@@ -180,7 +188,7 @@ def _new_run(db: sqlite3.Connection, level: int) -> int:
     return cursor.lastrowid or 0
 
 
-def _merging(db: sqlite3.Connection) -> tuple[int, int] | None:
+def _active_merge(db: sqlite3.Connection) -> tuple[int, int] | None:
     """Return the lowest merging level and its target run."""
     row = db.execute(
         "SELECT level, target FROM posting_run WHERE target IS NOT NULL ORDER BY level LIMIT 1"
@@ -188,7 +196,7 @@ def _merging(db: sqlite3.Connection) -> tuple[int, int] | None:
     return None if row is None else (int(row[0]), int(row[1]))
 
 
-def _crowded_level(db: sqlite3.Connection) -> int | None:
+def _lowest_full_level(db: sqlite3.Connection) -> int | None:
     row = db.execute(
         "SELECT level FROM posting_run WHERE target IS NULL GROUP BY level HAVING count(*) >= ?"
         " ORDER BY level LIMIT 1",
@@ -197,34 +205,34 @@ def _crowded_level(db: sqlite3.Connection) -> int | None:
     return None if row is None else int(row[0])
 
 
-def _merge_step(db: sqlite3.Connection, target: int, forgotten: Collection[int]) -> None:
-    taken, limit = _next_chunks(db, target)
-    parts = [_read(db, chunk) for chunk in taken]
-    db.executemany("DELETE FROM posting WHERE rowid = ?", [(chunk.rowid,) for chunk in taken])
-    for chunk, part in zip(taken, parts, strict=True):
-        if chunk.last >= limit:
-            _write_chunks(db, chunk.run, part.where(part.stems >= limit))
-    merged = joined(part.where(part.stems < limit) for part in parts)
-    if forgotten:
-        merged = merged.where(~are_among(merged.docs, np.array(list(forgotten), np.uint32)))
+def _merge_step(db: sqlite3.Connection, target: int, removed_docs: Collection[int]) -> None:
+    chunks, end_stem = _next_chunks(db, target)
+    parts = [_read_chunk(db, chunk) for chunk in chunks]
+    db.executemany("DELETE FROM posting WHERE rowid = ?", [(chunk.rowid,) for chunk in chunks])
+    for chunk, part in zip(chunks, parts, strict=True):
+        if chunk.last_stem >= end_stem:
+            _write_chunks(db, chunk.run, part.where(part.stems >= end_stem))
+    merged = merge_postings(part.where(part.stems < end_stem) for part in parts)
+    if removed_docs:
+        merged = merged.where(~are_among(merged.docs, np.array(list(removed_docs), np.uint32)))
     _write_chunks(db, target, merged)
-    if limit == _MAX_STEM:
+    if end_stem == _MAX_STEM:
         db.execute("DELETE FROM posting_run WHERE target = ?", (target,))
 
 
 def _next_chunks(db: sqlite3.Connection, target: int) -> tuple[list[_Chunk], int]:
     """Return the next step's chunks, and the stem at which it ends."""
-    taken: list[_Chunk] = []
+    chunks: list[_Chunk] = []
     size = 0
-    for chunk in _chunks(db, "run IN (SELECT run FROM posting_run WHERE target = ?)", (target,)):
-        if size >= STEP_POSTINGS and chunk.first > taken[-1].first:
-            return taken, chunk.first
-        taken.append(chunk)
+    for chunk in _select_chunks(db, "run IN (SELECT run FROM posting_run WHERE target = ?)", (target,)):
+        if size >= MERGE_STEP_POSTINGS and chunk.first_stem > chunks[-1].first_stem:
+            return chunks, chunk.first_stem
+        chunks.append(chunk)
         size += chunk.count
-    return taken, _MAX_STEM
+    return chunks, _MAX_STEM
 
 
-def _chunks(db: sqlite3.Connection, condition: str, values: Sequence[object]) -> Iterator[_Chunk]:
+def _select_chunks(db: sqlite3.Connection, condition: str, values: Sequence[object]) -> Iterator[_Chunk]:
     for row in db.execute(
         f"SELECT rowid, run, first, last, count FROM posting WHERE {condition} ORDER BY first, run",  # noqa: S608
         values,
@@ -232,50 +240,52 @@ def _chunks(db: sqlite3.Connection, condition: str, values: Sequence[object]) ->
         yield _Chunk(*row)
 
 
-def _read(db: sqlite3.Connection, chunk: _Chunk) -> Postings:
+def _read_chunk(db: sqlite3.Connection, chunk: _Chunk) -> Postings:
     stems, ends, entries, codes = db.execute(
         "SELECT stems, ends, entries, codes FROM posting WHERE rowid = ?", (chunk.rowid,)
     ).fetchone()
-    counts = np.diff(words_of(ends), prepend=np.uint32(0))
-    return Postings(np.repeat(words_of(stems), counts), words_of(entries), codes_of(codes))
+    counts = np.diff(uint32s_from_blob(ends), prepend=np.uint32(0))
+    return Postings(
+        np.repeat(uint32s_from_blob(stems), counts), uint32s_from_blob(entries), codes_from_blob(codes)
+    )
 
 
 def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
     if not len(postings):
         return
     # A chunk ends at the first stem boundary after it is full.
-    begins = _begins(postings.stems)
-    wanted = np.arange(CHUNK_POSTINGS, len(postings), CHUNK_POSTINGS)
-    cuts = distinct(begins[np.minimum(np.searchsorted(begins, wanted), len(begins) - 1)])
+    stem_starts = _stem_starts(postings.stems)
+    ideal_cuts = np.arange(CHUNK_POSTINGS, len(postings), CHUNK_POSTINGS)
+    cuts = distinct(stem_starts[np.minimum(np.searchsorted(stem_starts, ideal_cuts), len(stem_starts) - 1)])
     bounds = [0, *(int(cut) for cut in cuts if cut > 0), len(postings)]
     for start, end in pairwise(bounds):
         _write_chunk(db, run, postings, start, end)
 
 
-def _begins(stems: Words) -> NDArray[np.intp]:
+def _stem_starts(stems: Uint32Array) -> NDArray[np.intp]:
     """Return the first index of each sorted stem."""
     return np.flatnonzero(np.diff(stems, prepend=np.uint32(_MAX_STEM)))
 
 
 def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: int, end: int) -> None:
     stems, entries = postings.stems[start:end], postings.entries[start:end]
-    begins = _begins(stems)
-    held = stems[begins]
-    ends = np.append(begins[1:], len(stems)).astype(np.uint32)
-    before = np.concatenate((np.zeros(1, np.uint32), np.cumsum(are_public(entries), dtype=np.uint32)))
-    publics: NDArray[np.uint32] = before[ends] - before[begins]
+    stem_starts = _stem_starts(stems)
+    distinct_stems = stems[stem_starts]
+    ends = np.append(stem_starts[1:], len(stems)).astype(np.uint32)
+    public_before = np.concatenate((np.zeros(1, np.uint32), np.cumsum(are_public(entries), dtype=np.uint32)))
+    public_counts: NDArray[np.uint32] = public_before[ends] - public_before[stem_starts]
     db.execute(
         "INSERT INTO posting (run, first, last, count, stems, ends, publics, codes, entries)"
         " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
         (
             run,
-            int(held[0]),
-            int(held[-1]),
+            int(distinct_stems[0]),
+            int(distinct_stems[-1]),
             len(stems),
-            blob_of(held),
-            blob_of(ends),
-            blob_of(publics),
+            uint32s_to_blob(distinct_stems),
+            uint32s_to_blob(ends),
+            uint32s_to_blob(public_counts),
             postings.codes[start:end].tobytes(),
-            blob_of(entries),
+            uint32s_to_blob(entries),
         ),
     )

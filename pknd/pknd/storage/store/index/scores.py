@@ -25,66 +25,66 @@ from pkn_protocol.text.headings import HEADING_WEIGHT
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.store.index.index import IndexReader, in_other_languages
-from pknd.storage.store.index.postings import Codes, Words, classes_of, documents_of, name_of
+from pknd.storage.store.index.postings import LengthCodes, Uint32Array, classes_of, documents_of, name_key
 
 Scores: TypeAlias = NDArray[np.float64]
 _CODE_BITS = 8
-_LAST_CODE = (1 << _CODE_BITS) - 1
-_FIRST_ASKED = 64
-_GROWTH = 8
-_LOOK = 8
+_CODE_MASK = (1 << _CODE_BITS) - 1
+_FIRST_BATCH_SIZE = 64
+_BATCH_GROWTH = 8
+_LOOKUP_COST = 8
 """Cost of looking up one document, in accumulated postings."""
-_CHECK = 2
+_CHECK_COST = 2
 """Cost of checking whether a document is a candidate."""
-_SHORT = 8192
+_FIXED_COST = 8192
 """Fixed cost of either step."""
-_ROUNDING = 1e-9
+_ROUNDING_MARGIN = 1e-9
 """Relative margin for rounding errors in the bounds."""
 
 
 @value_class
-class _Found:
+class _TermMatches:
     """A term's distinct documents, each with class and length code packed in one number."""
 
-    docs: Words
-    kinds: NDArray[np.intp]
+    docs: Uint32Array
+    class_codes: NDArray[np.intp]
 
 
 @value_class
-class _Planned:
+class _PlannedTerm:
     """A term's stems, weight, gain by class and length code, and number of postings."""
 
     stems: frozenset[int]
     weight: float
     gains: Scores
-    postings: int
+    posting_count: int
 
 
 @dataclass(slots=True)
 class _Candidates:
     """Documents in ascending order with their length codes and scores so far."""
 
-    docs: Words
-    codes: Codes
+    docs: Uint32Array
+    codes: LengthCodes
     scores: Scores
 
-    def where(self, kept: NDArray[np.bool_]) -> _Candidates:
-        return _Candidates(self.docs[kept], self.codes[kept], self.scores[kept])
+    def where(self, mask: NDArray[np.bool_]) -> _Candidates:
+        return _Candidates(self.docs[mask], self.codes[mask], self.scores[mask])
 
-    def that_can_be_among(self, wanted: int, rest: float) -> _Candidates | None:
-        """Return those that can reach the top `wanted` by gaining at most `rest`.
+    def prune_to_top(self, limit: int, max_gain: float) -> _Candidates | None:
+        """Return those that can reach the top `limit` by gaining at most `max_gain`.
 
         Return None if other documents could too.
         """
-        better = self.scores[self.scores > rest]
-        if len(better) < wanted:
+        high_scores = self.scores[self.scores > max_gain]
+        if len(high_scores) < limit:
             return None
-        found = self.where(self.scores + rest >= _kth(better, wanted))
-        order = np.argsort(found.docs)
-        return _Candidates(found.docs[order], found.codes[order], found.scores[order])
+        contenders = self.where(self.scores + max_gain >= _kth_largest(high_scores, limit))
+        order = np.argsort(contenders.docs)
+        return _Candidates(contenders.docs[order], contenders.codes[order], contenders.scores[order])
 
 
-class Matches:
+class RankedMatches:
     """Lazy iterator over the documents that match a query, best first.
 
     Pass `index` to reuse a reader of the same snapshot. A `plain` score is BM25 without names and headings.
@@ -103,226 +103,260 @@ class Matches:
         self._is_plain = plain
         self._index = IndexReader(db) if index is None else index
         self._query = query
-        self._index.look_up(query.keys)
-        self._plan = self._planned(statistics)
+        self._index.prefetch(query.keys)
+        self._plan = self._plan_terms(statistics)
         # Upper bounds of the terms from each position on.
-        most = [float(one.gains.max()) for one in self._plan]
-        self._rest = [sum(most[place:]) * (1 + _ROUNDING) for place in range(len(most) + 1)]
-        sizes = [one.postings for one in self._plan]
-        self._left = [sum(sizes[place:]) for place in range(len(sizes) + 1)]
+        max_gains = [float(term.gains.max()) for term in self._plan]
+        self._remaining_gain = [
+            sum(max_gains[position:]) * (1 + _ROUNDING_MARGIN) for position in range(len(max_gains) + 1)
+        ]
+        sizes = [term.posting_count for term in self._plan]
+        self._remaining_postings = [sum(sizes[position:]) for position in range(len(sizes) + 1)]
         # Fill it now, since untouched pages would fault on the first read and again on the write.
         self._scores: Scores = np.full(self._index.last_document() + 1, 0.0)
-        self._added = 0
-        self._touched: list[Words] = []
+        self._terms_added = 0
+        self._scored_docs: list[Uint32Array] = []
         """Documents with a score, each once, and their length codes."""
-        self._codes: list[Codes] = []
+        self._scored_codes: list[LengthCodes] = []
         if not plain:
-            self._begin_with_names()
-        self._leave_out()
+            self._score_name_matches()
+        self._apply_exclusions()
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
         """Yield (document, text score), best first, ties by number."""
-        given, wanted = 0, _FIRST_ASKED
+        yielded_count, limit = 0, _FIRST_BATCH_SIZE
         if self._query.quoted:
             # Phrase words are required, so score bounds cannot prune.
-            self._add_all()
-            self._require()
+            self._accumulate_remaining()
+            self._require_phrase_words()
         while True:
-            best = self._best(wanted)
-            yield from best[given:]
-            given = len(best)
-            if given < wanted:
+            best = self._top_documents(limit)
+            yield from best[yielded_count:]
+            yielded_count = len(best)
+            if yielded_count < limit:
                 return
-            wanted *= _GROWTH
+            limit *= _BATCH_GROWTH
 
     def scores_of(self, docs: Collection[int]) -> dict[int, float]:
         """Score given documents, with 0 for those without a term. Excluded ones are left out."""
-        self._add_all()
-        found = {doc: float(self._scores[doc]) for doc in docs if doc < len(self._scores)}
-        return {doc: score for doc, score in found.items() if score >= 0}
+        self._accumulate_remaining()
+        scores = {doc: float(self._scores[doc]) for doc in docs if doc < len(self._scores)}
+        return {doc: score for doc, score in scores.items() if score >= 0}
 
-    def _planned(self, statistics: Statistics) -> list[_Planned]:
+    def _plan_terms(self, statistics: Statistics) -> list[_PlannedTerm]:
         """Order the terms by their largest gain. A repeated term counts twice."""
         weights: dict[frozenset[int], float] = defaultdict(float)
         for term, weight in zip(self._query.terms, statistics.weights(), strict=True):
             weights[term.stems] += weight
         for keys, weight in zip(self._query.heading_keys, statistics.weights(), strict=True):
-            if not self._is_plain and any(map(self._index.list_of, keys)):
+            if not self._is_plain and any(map(self._index.posting_list, keys)):
                 weights[keys] += HEADING_WEIGHT * weight
-        gains = _gains(statistics.mean_length)
-        ordered = sorted(weights.items(), key=lambda one: -one[1])
+        gains = _gain_table(statistics.mean_length)
+        ordered = sorted(weights.items(), key=lambda pair: -pair[1])
         return [
-            _Planned(stems, weight, weight * gains, sum(len(self._index.list_of(stem)) for stem in stems))
+            _PlannedTerm(
+                stems, weight, weight * gains, sum(len(self._index.posting_list(stem)) for stem in stems)
+            )
             for stems, weight in ordered
         ]
 
-    def _best(self, wanted: int) -> list[tuple[int, float]]:
-        """Return up to `wanted` best documents in order, plus ties with the last."""
-        found = self._candidates(wanted)
-        for place in range(self._added, len(self._plan)):
-            found = self._looked_up(found, place)
-            least = _kth(found.scores, wanted)
-            found = found.where(found.scores + self._rest[place + 1] >= least)
-        return _ordered(found, wanted)
+    def _top_documents(self, limit: int) -> list[tuple[int, float]]:
+        """Return up to `limit` best documents in order, plus ties with the last."""
+        candidates = self._collect_candidates(limit)
+        for position in range(self._terms_added, len(self._plan)):
+            candidates = self._add_term_by_lookup(candidates, position)
+            threshold = _kth_largest(candidates.scores, limit)
+            candidates = candidates.where(candidates.scores + self._remaining_gain[position + 1] >= threshold)
+        return _sort_top(candidates, limit)
 
-    def _candidates(self, wanted: int) -> _Candidates:
+    def _collect_candidates(self, limit: int) -> _Candidates:
         """Accumulate terms until the rest cannot bring a new document to the top."""
-        while self._added < len(self._plan):
-            left, touched = self._left[self._added], sum(map(len, self._touched))
-            if wanted <= touched and _SHORT + _CHECK * touched < left:
-                found = self._so_far().that_can_be_among(wanted, self._rest[self._added])
-                if found is not None and _SHORT + _LOOK * len(found.docs) < left:
-                    return found
-            self._add(self._plan[self._added])
-            self._added += 1
-        return self._so_far()
+        while self._terms_added < len(self._plan):
+            remaining_postings, scored_count = (
+                self._remaining_postings[self._terms_added],
+                sum(map(len, self._scored_docs)),
+            )
+            if limit <= scored_count and _FIXED_COST + _CHECK_COST * scored_count < remaining_postings:
+                candidates = self._current_candidates().prune_to_top(
+                    limit, self._remaining_gain[self._terms_added]
+                )
+                if (
+                    candidates is not None
+                    and _FIXED_COST + _LOOKUP_COST * len(candidates.docs) < remaining_postings
+                ):
+                    return candidates
+            self._accumulate_term(self._plan[self._terms_added])
+            self._terms_added += 1
+        return self._current_candidates()
 
-    def _so_far(self) -> _Candidates:
-        if len(self._touched) != 1:
-            self._touched = [np.concatenate([*self._touched, np.zeros(0, np.uint32)])]
-            self._codes = [np.concatenate([*self._codes, np.zeros(0, np.uint8)])]
-        return _Candidates(self._touched[0], self._codes[0], self._scores[self._touched[0]])
+    def _current_candidates(self) -> _Candidates:
+        if len(self._scored_docs) != 1:
+            self._scored_docs = [np.concatenate([*self._scored_docs, np.zeros(0, np.uint32)])]
+            self._scored_codes = [np.concatenate([*self._scored_codes, np.zeros(0, np.uint8)])]
+        return _Candidates(self._scored_docs[0], self._scored_codes[0], self._scores[self._scored_docs[0]])
 
-    def _add(self, one: _Planned) -> None:
-        found = self._find(one.stems)
+    def _accumulate_term(self, term: _PlannedTerm) -> None:
+        matches = self._find_text_matches(term.stems)
         # Convert to NumPy's index type once for both uses.
-        places = found.docs.astype(np.intp)
-        before = self._scores[places]
+        indices = matches.docs.astype(np.intp)
+        old_scores = self._scores[indices]
         # A term lists each document once, so indexed addition is safe.
-        self._scores[places] = before + one.gains[found.kinds]
-        new = before == 0.0
-        self._touched.append(found.docs[new])
-        self._codes.append((found.kinds[new] & _LAST_CODE).astype(np.uint8))
+        self._scores[indices] = old_scores + term.gains[matches.class_codes]
+        is_new = old_scores == 0.0
+        self._scored_docs.append(matches.docs[is_new])
+        self._scored_codes.append((matches.class_codes[is_new] & _CODE_MASK).astype(np.uint8))
 
-    def _add_all(self) -> None:
-        for one in self._plan[self._added :]:
-            self._add(one)
-        self._added = len(self._plan)
+    def _accumulate_remaining(self) -> None:
+        for term in self._plan[self._terms_added :]:
+            self._accumulate_term(term)
+        self._terms_added = len(self._plan)
 
-    def _looked_up(self, found: _Candidates, place: int) -> _Candidates:
+    def _add_term_by_lookup(self, candidates: _Candidates, position: int) -> _Candidates:
         """Add a term's gain to the candidates by lookup."""
-        one = self._plan[place]
-        kinds = np.full(len(found.docs), -1, np.intp)
-        for stem in one.stems:
-            held, entries = self._index.list_of(stem).among(found.docs)
-            kinds = np.where(held, np.maximum(kinds, classes_of(entries).astype(np.intp)), kinds)
-        held = kinds >= 0
-        scores = found.scores.copy()
-        scores[held] += one.gains[kinds[held] << _CODE_BITS | found.codes[held]]
-        return replace(found, scores=scores)
+        term = self._plan[position]
+        classes = np.full(len(candidates.docs), -1, np.intp)
+        for stem in term.stems:
+            has_stem, entries = self._index.posting_list(stem).probe(candidates.docs)
+            classes = np.where(has_stem, np.maximum(classes, classes_of(entries).astype(np.intp)), classes)
+        has_stem = classes >= 0
+        scores = candidates.scores.copy()
+        scores[has_stem] += term.gains[classes[has_stem] << _CODE_BITS | candidates.codes[has_stem]]
+        return replace(candidates, scores=scores)
 
-    def _begin_with_names(self) -> None:
-        """Start from the scores of name matches (`pkn_protocol.search.names.name_score`)."""
+    def _score_name_matches(self) -> None:
+        """Start from the scores of name matches (`pkn_protocol.search.name_postings.name_score`)."""
         terms = self._query.terms
-        telling = {terms[place].stems: terms[place].word for place in naming_terms(terms)}
-        plan = [one for one in self._plan if one.stems in telling]
+        words_by_stems = {terms[position].stems: terms[position].word for position in naming_terms(terms)}
+        plan = [term for term in self._plan if term.stems in words_by_stems]
         if not 0 < len(plan) <= MAX_QUERY_WORDS:
             return
-        self._index.look_up(name_of(stem) for one in plan for stem in one.stems)
-        found = _whole_words([self._called(one.stems) for one in plan], [telling[one.stems] for one in plan])
-        docs = np.concatenate([one.docs for one in found])
+        self._index.prefetch(name_key(stem) for term in plan for stem in term.stems)
+        name_matches = _require_whole_words(
+            [self._find_name_matches(term.stems) for term in plan],
+            [words_by_stems[term.stems] for term in plan],
+        )
+        docs = np.concatenate([matches.docs for matches in name_matches])
         if not len(docs):
             return
-        weights = np.repeat([one.weight for one in plan], [len(one.docs) for one in found])
-        kinds = np.concatenate([one.kinds for one in found])
-        order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | kinds.astype(np.uint64))
-        docs, kinds, weights = docs[order], kinds[order], weights[order]
-        last = np.append(docs[1:] != docs[:-1], True)
-        sums = np.add.reduceat(weights, np.append(0, np.flatnonzero(last)[:-1] + 1))
-        whole = sum(one.weight for one in plan)
-        docs, kinds = docs[last], kinds[last]
-        best = np.array(WEIGHTS)[kinds >> _CODE_BITS]
-        self._scores[docs] = best * whole * (sums / whole) ** (2 * len(plan) - 1)
-        self._touched.append(docs)
-        self._codes.append((kinds & _LAST_CODE).astype(np.uint8))
+        weights = np.repeat([term.weight for term in plan], [len(matches.docs) for matches in name_matches])
+        class_codes = np.concatenate([matches.class_codes for matches in name_matches])
+        order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | class_codes.astype(np.uint64))
+        docs, class_codes, weights = docs[order], class_codes[order], weights[order]
+        is_last = np.append(docs[1:] != docs[:-1], True)
+        matched_weights = np.add.reduceat(weights, np.append(0, np.flatnonzero(is_last)[:-1] + 1))
+        total_weight = sum(term.weight for term in plan)
+        docs, class_codes = docs[is_last], class_codes[is_last]
+        role_weights = np.array(WEIGHTS)[class_codes >> _CODE_BITS]
+        self._scores[docs] = (
+            role_weights * total_weight * (matched_weights / total_weight) ** (2 * len(plan) - 1)
+        )
+        self._scored_docs.append(docs)
+        self._scored_codes.append((class_codes & _CODE_MASK).astype(np.uint8))
 
-    def _called(self, stems: frozenset[int]) -> _Found:
+    def _find_name_matches(self, stems: frozenset[int]) -> _TermMatches:
         """Find the documents with a word in their name."""
-        lists = [one for stem in stems if (one := self._index.list_of(name_of(stem)))]
-        return _found([held for one in lists for held in one.names()], once=len(lists) == 1)
+        lists = [posting_list for stem in stems if (posting_list := self._index.posting_list(name_key(stem)))]
+        return _merge_matches(
+            [part for posting_list in lists for part in posting_list.name_postings()],
+            is_distinct=len(lists) == 1,
+        )
 
-    def _leave_out(self) -> None:
+    def _apply_exclusions(self) -> None:
         """Rule out excluded and removed documents."""
-        if not (self._query.excluded or self._index.forgotten):
+        if not (self._query.excluded or self._index.removed_docs):
             return
         for term in self._query.excluded:
-            docs = self._find(term.stems).docs
+            docs = self._find_text_matches(term.stems).docs
             self._scores[docs] = -np.inf
-        self._scores[np.fromiter(self._index.forgotten, np.int64)] = -np.inf
-        if self._touched:
-            called = self._so_far()
-            kept = called.scores > 0
-            self._touched, self._codes = [called.docs[kept]], [called.codes[kept]]
+        self._scores[np.fromiter(self._index.removed_docs, np.int64)] = -np.inf
+        if self._scored_docs:
+            candidates = self._current_candidates()
+            keep_mask = candidates.scores > 0
+            self._scored_docs, self._scored_codes = (
+                [candidates.docs[keep_mask]],
+                [candidates.codes[keep_mask]],
+            )
 
-    def _require(self) -> None:
+    def _require_phrase_words(self) -> None:
         """Keep only documents with all phrase words."""
-        whole = self._so_far()
-        kept = np.ones(len(whole.docs), np.bool_)
+        candidates = self._current_candidates()
+        keep_mask = np.ones(len(candidates.docs), np.bool_)
         # Stop words come last, since they need the language of each document that is left.
         for term in sorted(self._query.quoted, key=lambda term: bool(stop_languages(term.word))):
-            held = np.zeros(len(self._scores), np.bool_)
-            held[self._find(term.stems).docs] = True
-            lacking = whole.docs[kept & ~held[whole.docs]]
-            stop = stop_languages(term.word)
-            if stop and len(lacking):
+            has_term = np.zeros(len(self._scores), np.bool_)
+            has_term[self._find_text_matches(term.stems).docs] = True
+            missing_docs = candidates.docs[keep_mask & ~has_term[candidates.docs]]
+            stop_langs = stop_languages(term.word)
+            if stop_langs and len(missing_docs):
                 # Sketches omit stop words, so only texts in other languages can fail this test.
-                lacking = np.array(in_other_languages(self._db, lacking.tolist(), stop), np.uint32)
-            kept &= ~are_among(whole.docs, lacking)
-        self._touched, self._codes = [whole.docs[kept]], [whole.codes[kept]]
+                missing_docs = np.array(
+                    in_other_languages(self._db, missing_docs.tolist(), stop_langs), np.uint32
+                )
+            keep_mask &= ~are_among(candidates.docs, missing_docs)
+        self._scored_docs, self._scored_codes = [candidates.docs[keep_mask]], [candidates.codes[keep_mask]]
 
-    def _find(self, stems: frozenset[int]) -> _Found:
-        lists = [one for stem in stems if (one := self._index.list_of(stem))]
-        return _found([held for one in lists for held in one.postings()], once=len(lists) == 1)
+    def _find_text_matches(self, stems: frozenset[int]) -> _TermMatches:
+        lists = [posting_list for stem in stems if (posting_list := self._index.posting_list(stem))]
+        return _merge_matches(
+            [part for posting_list in lists for part in posting_list.text_postings()],
+            is_distinct=len(lists) == 1,
+        )
 
 
-def _found(parts: Sequence[tuple[Words, Codes]], *, once: bool = False) -> _Found:
-    """Return the postings' distinct documents. `once` promises no duplicates."""
+def _merge_matches(
+    parts: Sequence[tuple[Uint32Array, LengthCodes]], *, is_distinct: bool = False
+) -> _TermMatches:
+    """Return the postings' distinct documents. `is_distinct` promises no duplicates."""
     parts = [part for part in parts if len(part[0])]
     if not parts:
-        return _Found(np.zeros(0, np.uint32), np.zeros(0, np.intp))
+        return _TermMatches(np.zeros(0, np.uint32), np.zeros(0, np.intp))
     entries = np.concatenate([entries for entries, _ in parts])
     codes = np.concatenate([codes for _, codes in parts])
     docs = documents_of(entries)
-    kinds = classes_of(entries).astype(np.intp) << _CODE_BITS | codes
-    if once or len(parts) == 1:
-        return _Found(docs, kinds)
+    class_codes = classes_of(entries).astype(np.intp) << _CODE_BITS | codes
+    if is_distinct or len(parts) == 1:
+        return _TermMatches(docs, class_codes)
     # Score a word once, by its best stem. Sorting puts a document's highest class last.
-    order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | kinds.astype(np.uint64))
-    docs, kinds = docs[order], kinds[order]
-    last = np.append(docs[1:] != docs[:-1], True)
-    return _Found(docs[last], kinds[last])
+    order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | class_codes.astype(np.uint64))
+    docs, class_codes = docs[order], class_codes[order]
+    is_last = np.append(docs[1:] != docs[:-1], True)
+    return _TermMatches(docs[is_last], class_codes[is_last])
 
 
-def _whole_words(found: Sequence[_Found], words: Sequence[str]) -> list[_Found]:
+def _require_whole_words(term_matches: Sequence[_TermMatches], words: Sequence[str]) -> list[_TermMatches]:
     """Keep only names that match all terms of a word in a script without spaces."""
-    whole = []
-    for one, word in zip(found, words, strict=True):
-        others = [other for other, its in zip(found, words, strict=True) if its == word and other is not one]
+    filtered = []
+    for matches, word in zip(term_matches, words, strict=True):
+        others = [
+            other
+            for other, other_word in zip(term_matches, words, strict=True)
+            if other_word == word and other is not matches
+        ]
         for other in others:
-            kept = are_among(one.docs, other.docs)
-            one = _Found(one.docs[kept], one.kinds[kept])
-        whole.append(one)
-    return whole
+            keep_mask = are_among(matches.docs, other.docs)
+            matches = _TermMatches(matches.docs[keep_mask], matches.class_codes[keep_mask])
+        filtered.append(matches)
+    return filtered
 
 
-def _kth(scores: Scores, wanted: int) -> float:
+def _kth_largest(scores: Scores, k: int) -> float:
     """Return the k-th largest score, or -inf if there are fewer."""
-    if len(scores) < wanted:
+    if len(scores) < k:
         return -np.inf
-    return float(np.partition(scores, len(scores) - wanted)[len(scores) - wanted])
+    return float(np.partition(scores, len(scores) - k)[len(scores) - k])
 
 
-def _ordered(found: _Candidates, wanted: int) -> list[tuple[int, float]]:
-    """Sort the best `wanted`, plus ties with the last."""
-    docs, scores = found.docs, found.scores
-    [kept] = (scores >= _kth(scores, wanted)).nonzero()
-    docs, scores = docs[kept], scores[kept]
+def _sort_top(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
+    """Sort the best `limit`, plus ties with the last."""
+    docs, scores = candidates.docs, candidates.scores
+    [indices] = (scores >= _kth_largest(scores, limit)).nonzero()
+    docs, scores = docs[indices], scores[indices]
     order = np.lexsort((docs, -scores))
     return list(zip(docs[order].tolist(), scores[order].tolist(), strict=True))
 
 
 @lru_cache(maxsize=16)
-def _gains(mean_length: float) -> Scores:
+def _gain_table(mean_length: float) -> Scores:
     """Return BM25's saturated frequency for each class and length code."""
     norms = np.array([norm_of(length_of_code(code), mean_length) for code in range(LENGTH_CODES)])
     gains: Scores = np.concatenate([count * (K1 + 1) / (count + norms) for count in CLASS_FREQUENCY])

@@ -21,103 +21,112 @@ from pknd.storage.store.rows import insert_rows
 
 _MAX_SCANNED_BYTES, _MAX_SCAN_RESULTS = 32 * 1024 * 1024, 1000
 """Bounds of a search without postings: some 15 million words."""
-_WORDS = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))"
+_SELECT_WORD_HASHES = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))"
 
 
-def put(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None]]) -> None:
+def put_texts(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None]]) -> None:
     """Keep the vectors and the passages of texts, given by document, and make their headings count."""
-    whole = {
+    full_texts = {
         # A bookmark is searched together with its web page, so the passages of its note do not fit.
         doc: replace(text, passages=None, headings={}) if has_page(record) else text
         for doc, record, text in texts
         if isinstance(text, IndexedText)
     }
-    if headed := [doc for doc, text in whole.items() if text.headings]:
+    if with_headings := [doc for doc, text in full_texts.items() if text.headings]:
         # A document has the postings of its headings as soon as it has passages.
-        new = db.execute(
+        new_rows = db.execute(
             "SELECT doc, length, public FROM document WHERE doc IN (SELECT value FROM json_each(?))"
             " AND doc NOT IN (SELECT doc FROM passage_index)",
-            (json.dumps(headed),),
+            (json.dumps(with_headings),),
         )
-        terms = [IndexedTerms(doc, whole[doc].headings, length, public) for doc, length, public in new]
-        recent.put(db, postings_of(terms))
-    vectors = [(doc, *text.vector) for doc, text in whole.items()]
+        terms = [
+            IndexedTerms(doc, full_texts[doc].headings, length, public) for doc, length, public in new_rows
+        ]
+        recent.put_postings(db, postings_of(terms))
+    vectors = [(doc, *text.vector) for doc, text in full_texts.items()]
     insert_rows(db, "INSERT OR REPLACE INTO term_vector (doc, length, tokens, stems, sizes)", 5, vectors)
-    passages = [(doc, *text.passages) for doc, text in whole.items() if text.passages]
+    passages = [(doc, *text.passages) for doc, text in full_texts.items() if text.passages]
     insert_rows(db, "INSERT OR REPLACE INTO passage_index (doc, starts, words)", 3, passages)
 
 
 def passages_of(
-    db: sqlite3.Connection, held: StoredRecord, *, with_words: bool = True
+    db: sqlite3.Connection, stored: StoredRecord, *, with_words: bool = True
 ) -> PassageIndex | None:
     """Read the passages of a record's text; None until the index has read that text."""
     row = db.execute(
         "SELECT starts, iif(?, words, x'') FROM passage_index JOIN record ON record.rowid = doc"
         " WHERE doc = ? AND +id = ?",
-        (with_words, held.rowid, held.record.id),
+        (with_words, stored.rowid, stored.record.id),
     ).fetchone()
     return None if row is None else PassageIndex(*row)
 
 
-def vector_and_passages(db: sqlite3.Connection, held: StoredRecord) -> tuple[TermVector, PassageIndex] | None:
+def vector_and_passages(
+    db: sqlite3.Connection, stored: StoredRecord
+) -> tuple[TermVector, PassageIndex] | None:
     """Read `vector_of` and `passages_of` together."""
     row = db.execute(
         "SELECT length, tokens, stems, sizes, starts, words FROM passage_index JOIN term_vector USING (doc)"
         " JOIN record ON record.rowid = doc WHERE doc = ? AND +id = ?",
-        (held.rowid, held.record.id),
+        (stored.rowid, stored.record.id),
     ).fetchone()
     return None if row is None else (TermVector(*row[:4]), PassageIndex(*row[4:]))
 
 
-def without_hashes(db: sqlite3.Connection, docs: Sequence[int], phrases: Sequence[bytes]) -> set[int]:
+def documents_missing_phrases(
+    db: sqlite3.Connection, docs: Sequence[int], phrases: Sequence[bytes]
+) -> set[int]:
     """Pick the documents that surely lack one of some phrases, which are given by their word hashes."""
-    rows = db.execute(_WORDS, (json.dumps(docs),))
+    rows = db.execute(_SELECT_WORD_HASHES, (json.dumps(docs),))
     # Python finds bytes several times as fast as SQLite's instr.
     return {doc for doc, words in rows if not all(map(words.__contains__, phrases))}
 
 
-def with_hashes(db: sqlite3.Connection, docs: Sequence[int], hashes: bytes) -> list[int]:
+def documents_with_phrase(db: sqlite3.Connection, docs: Sequence[int], hashes: bytes) -> list[int]:
     """Pick the documents that have some word hashes in a row."""
-    return [doc for doc, words in db.execute(_WORDS, (json.dumps(docs),)) if hashes in words]
+    return [doc for doc, words in db.execute(_SELECT_WORD_HASHES, (json.dumps(docs),)) if hashes in words]
 
 
 def newest_with_hashes(
-    db: sqlite3.Connection, hashes: bytes, langs: Sequence[str], counts: Callable[[int], bool] = bool
+    db: sqlite3.Connection, hashes: bytes, langs: Sequence[str], is_eligible: Callable[[int], bool] = bool
 ) -> list[int]:
-    """Go through the newest texts in some languages for word hashes in a row. `counts` picks documents."""
+    """Go through the newest texts in some languages for word hashes in a row.
+
+    `is_eligible` picks documents.
+    """
     statement = (
         "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
         " WHERE +lang IN (SELECT value FROM json_each(?)) ORDER BY doc DESC"
     )
-    found, left = list[int](), _MAX_SCANNED_BYTES
+    docs, bytes_left = list[int](), _MAX_SCANNED_BYTES
     with closing(db.execute(statement, (json.dumps(langs),))) as rows:
-        while left > 0 and len(found) < _MAX_SCAN_RESULTS and (row := rows.fetchone()):
-            if not counts(row[0]):
+        while bytes_left > 0 and len(docs) < _MAX_SCAN_RESULTS and (row := rows.fetchone()):
+            if not is_eligible(row[0]):
                 continue
-            left -= len(row[1])
+            bytes_left -= len(row[1])
             if hashes in row[1]:
-                found.append(row[0])
-    return found
+                docs.append(row[0])
+    return docs
 
 
-def with_stems_in_a_row(
-    db: sqlite3.Connection, docs: Sequence[int], stems: Sequence[int], *, most: int
+def documents_with_stem_sequence(
+    db: sqlite3.Connection, docs: Sequence[int], stems: Sequence[int], *, limit: int
 ) -> list[int]:
     """Pick the newest of some documents in which nothing but stop words stands between the stems."""
     rows = db.execute(
         "SELECT doc FROM term_vector WHERE doc IN (SELECT value FROM json_each(?)) AND instr(stems, ?)"
         " ORDER BY doc DESC LIMIT ?",
-        (json.dumps(docs), packed_stems(stems), most),
+        (json.dumps(docs), packed_stems(stems), limit),
     )
     return [doc for (doc,) in rows]
 
 
-def vector_of(db: sqlite3.Connection, held: StoredRecord) -> TermVector | None:
+def vector_of(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
     """Read the vector of a record's text; None until the index has read that text."""
     row = db.execute(
         # The record may be from an earlier snapshot, and SQLite reuses rowids.
         "SELECT length, tokens, stems, sizes FROM term_vector JOIN record ON record.rowid = doc"
         " WHERE doc = ? AND +id = ?",
-        (held.rowid, held.record.id),
+        (stored.rowid, stored.record.id),
     ).fetchone()
     return None if row is None else TermVector(*row)

@@ -15,24 +15,24 @@ from contextlib import closing
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.vocabulary import listed_form, listed_words
-from pknd.storage.store.index.postings import Words
+from pknd.storage.store.index.postings import Uint32Array
 from pknd.storage.store.rows import insert_rows
 
 MAX_COMPLETIONS = 200
 """A prefix expands to this many of its most frequent words."""
 _MAX_SCANNED_LISTS = 10_000
 """Newest uncounted lists that are scanned to expand a prefix."""
-_FEW_UNCOUNTED = 100
+_MAX_UNCOUNTED_LISTS = 100
 """Scanning so many lists costs less than writing all over the table after each new note."""
-_COUNTED_CHARS = 200_000
+_CHARS_PER_STEP = 200_000
 """Of lists in one step."""
-_LISTS_AT_ONCE = 64
-_UNCOUNTED = "uncounted_words CROSS JOIN document_words USING (doc)"
+_LISTS_PER_BATCH = 64
+_UNCOUNTED_LISTS = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
-def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
+def put_word_lists(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
     """Store the words of each (number, record, `IndexedText.words`), with title, tags and file name."""
-    rows = [(doc, _listed(record, words)) for doc, record, words in documents]
+    rows = [(doc, _build_word_list(record, words)) for doc, record, words in documents]
     if rows:
         # REPLACE would not run the trigger that takes the old words out of the count.
         docs = json.dumps([doc for doc, _ in rows])
@@ -41,17 +41,17 @@ def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) ->
 
 
 def is_count_due(db: sqlite3.Connection) -> bool:
-    found = db.execute("SELECT 1 FROM uncounted_words LIMIT 1 OFFSET ?", (_FEW_UNCOUNTED,))
-    return found.fetchone() is not None
+    cursor = db.execute("SELECT 1 FROM uncounted_words LIMIT 1 OFFSET ?", (_MAX_UNCOUNTED_LISTS,))
+    return cursor.fetchone() is not None
 
 
-def count_some(db: sqlite3.Connection) -> None:
+def count_oldest_lists(db: sqlite3.Connection) -> None:
     """Count the oldest lists into the sorted table."""
     counts: Counter[str] = Counter()
-    last, chars = -1, 0
-    with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED} ORDER BY doc")) as lists:  # noqa: S608
-        while chars < _COUNTED_CHARS and (row := lists.fetchone()):
-            last, words = row
+    last_doc, chars = -1, 0
+    with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED_LISTS} ORDER BY doc")) as lists:  # noqa: S608
+        while chars < _CHARS_PER_STEP and (row := lists.fetchone()):
+            last_doc, words = row
             counts.update(set(words.split("\n")[1:]))
             chars += len(words)
     db.execute(
@@ -59,49 +59,53 @@ def count_some(db: sqlite3.Connection) -> None:
         " ON CONFLICT DO UPDATE SET documents = documents + excluded.documents",
         (json.dumps(counts, sort_keys=True, ensure_ascii=False),),
     )
-    db.execute("DELETE FROM uncounted_words WHERE doc <= ?", (last,))
+    db.execute("DELETE FROM uncounted_words WHERE doc <= ?", (last_doc,))
 
 
-def has_letters(db: sqlite3.Connection, doc: int, parts: Iterable[str]) -> bool:
+def has_substring(db: sqlite3.Connection, doc: int, substrings: Iterable[str]) -> bool:
     """Tell whether any of some strings is within a word of a document's list."""
     row = db.execute("SELECT CAST(words AS BLOB) FROM document_words WHERE doc = ?", (doc,)).fetchone()
-    return row is not None and any(map(row[0].__contains__, map(str.encode, parts)))
+    return row is not None and any(map(row[0].__contains__, map(str.encode, substrings)))
 
 
-def has_word(db: sqlite3.Connection, docs: Words, word: str) -> bool:
+def has_word(db: sqlite3.Connection, docs: Uint32Array, word: str) -> bool:
     """Tell whether the list of any of some documents has a word."""
     query = (
         "SELECT 1 FROM json_each(?) CROSS JOIN document_words ON doc = value"
         " WHERE instr(words || x'0a', x'0a' || ? || x'0a') LIMIT 1"
     )
-    parts = (docs[start : start + _LISTS_AT_ONCE].tolist() for start in range(0, len(docs), _LISTS_AT_ONCE))
-    return any(db.execute(query, (json.dumps(part), word)).fetchone() for part in parts)
+    batches = (
+        docs[start : start + _LISTS_PER_BATCH].tolist() for start in range(0, len(docs), _LISTS_PER_BATCH)
+    )
+    return any(db.execute(query, (json.dumps(batch), word)).fetchone() for batch in batches)
 
 
-def words_of(db: sqlite3.Connection, docs: Sequence[int]) -> str:
+def read_word_lists(db: sqlite3.Connection, docs: Sequence[int]) -> str:
     """Join the lists of some documents. Each word stands between line feeds."""
     query = "SELECT group_concat(words, '') FROM json_each(?) CROSS JOIN document_words ON doc = value"
     return f"{db.execute(query, (json.dumps(docs),)).fetchone()[0] or ''}\n"
 
 
-def completions_in(words: str, beginning: str) -> list[str]:
-    """List the most frequent words with a prefix among `words_of`."""
-    listed_prefix = listed_form(beginning)
-    found = sorted(listed_prefix + rest.partition("\n")[0] for rest in words.split(f"\n{listed_prefix}")[1:])
-    return [word for word, _ in Counter(found).most_common(MAX_COMPLETIONS)]
+def completions_in(words: str, prefix: str) -> list[str]:
+    """List the most frequent words with a prefix among `read_word_lists`."""
+    listed_prefix = listed_form(prefix)
+    completions = sorted(
+        listed_prefix + rest.partition("\n")[0] for rest in words.split(f"\n{listed_prefix}")[1:]
+    )
+    return [word for word, _ in Counter(completions).most_common(MAX_COMPLETIONS)]
 
 
-def long_words(db: sqlite3.Connection, least_chars: int) -> str:
+def long_words(db: sqlite3.Connection, min_chars: int) -> str:
     """Return all words of some length, each between line feeds."""
     [counted] = db.execute(
-        "SELECT group_concat(word, x'0a') FROM word WHERE length(word) >= ?", (least_chars,)
+        "SELECT group_concat(word, x'0a') FROM word WHERE length(word) >= ?", (min_chars,)
     ).fetchone()
-    others: set[str] = set()
+    uncounted: set[str] = set()
     for (words,) in db.execute(
-        f"SELECT words FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?", (_MAX_SCANNED_LISTS,)
+        f"SELECT words FROM {_UNCOUNTED_LISTS} ORDER BY doc DESC LIMIT ?", (_MAX_SCANNED_LISTS,)
     ):  # noqa: S608
-        others.update(words.split("\n"))
-    return "\n".join(("", counted or "", *(word for word in others if len(word) >= least_chars), ""))
+        uncounted.update(words.split("\n"))
+    return "\n".join(("", counted or "", *(word for word in uncounted if len(word) >= min_chars), ""))
 
 
 def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
@@ -109,34 +113,35 @@ def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
 
 
 def words_beginning_with(
-    db: sqlite3.Connection, beginning: str, most: int | None = MAX_COMPLETIONS
+    db: sqlite3.Connection, prefix: str, limit: int | None = MAX_COMPLETIONS
 ) -> list[str]:
     """List the words with a prefix that most documents have."""
-    listed_prefix = listed_form(beginning)
+    listed_prefix = listed_form(prefix)
     counted = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
-        (listed_prefix, f"{listed_prefix}\U0010ffff", most or -1),
+        (listed_prefix, f"{listed_prefix}\U0010ffff", limit or -1),
     )
     counts = Counter(dict(counted.fetchall()))
     # Python finds bytes several times as fast as SQLite's GLOB.
-    lists = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?"  # noqa: S608
-    line = f"\n{listed_prefix}".encode()
-    for (words,) in db.execute(lists, (_MAX_SCANNED_LISTS,)):
-        if (first := words.find(line)) >= 0:
+    statement = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED_LISTS} ORDER BY doc DESC LIMIT ?"  # noqa: S608
+    line_start = f"\n{listed_prefix}".encode()
+    for (words,) in db.execute(statement, (_MAX_SCANNED_LISTS,)):
+        if (first := words.find(line_start)) >= 0:
             counts.update(
-                listed_prefix + rest.partition(b"\n")[0].decode() for rest in words[first:].split(line)[1:]
+                listed_prefix + rest.partition(b"\n")[0].decode()
+                for rest in words[first:].split(line_start)[1:]
             )
-    return [word for word, _ in counts.most_common(most)]
+    return [word for word, _ in counts.most_common(limit)]
 
 
-def _listed(record: Record, words: str) -> str:
+def _build_word_list(record: Record, words: str) -> str:
     if not words:
-        return "\n".join(("", *_named(record)))
+        return "\n".join(("", *_name_words(record)))
     lines = f"\n{words}\n"
-    return lines[:-1] + "".join([f"\n{word}" for word in _named(record) if f"\n{word}\n" not in lines])
+    return lines[:-1] + "".join([f"\n{word}" for word in _name_words(record) if f"\n{word}\n" not in lines])
 
 
-def _named(record: Record) -> set[str]:
+def _name_words(record: Record) -> set[str]:
     item = record.body
     return (
         listed_words(" ".join((item.title, *item.tags, item.name or ""))) if isinstance(item, Item) else set()

@@ -12,29 +12,30 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
 
-IN_JOIN = (
+IS_MERGED_BY_JOIN = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
     " WHERE replaced.old = record.id AND later.head AND later.is_join)"
 )
 """SQL for the versions that a current join has merged. A join is no news, so they stay news."""
 
 
-def note_arrivals(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
+def queue_arrivals(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
     """Queue items or comments in order, within the transaction that stores them."""
     insert_rows(db, "INSERT INTO arrival (record)", 1, [(rowid,) for rowid in rowids])
 
 
-def last_arrival(db: sqlite3.Connection) -> int:
+def last_arrival_seq(db: sqlite3.Connection) -> int:
     """Return the highest arrival number ever used, or 0."""
     row = db.execute("SELECT seq FROM sqlite_sequence WHERE name = 'arrival'").fetchone()
     return 0 if row is None else int(row[0])
 
 
 @value_class
-class Came:
+class QueuedArrival:
     """An arrival with its record's columns.
 
-    `later` marks a later version, `derived` a cutting, and `mentions` a record that mentions people.
+    `is_later_version` marks a later version, `is_cutting` a cutting, and `has_mentions` a record that
+    mentions people.
     """
 
     seq: int
@@ -44,30 +45,31 @@ class Came:
     item: Cid
     time: int
     audience: str | None
-    later: bool
-    head: bool
-    shown: bool
-    derived: bool = False
-    mentions: bool = False
+    is_later_version: bool
+    is_head: bool
+    is_shown: bool
+    is_cutting: bool = False
+    has_mentions: bool = False
     is_join: bool = False
     is_text: bool = False
     """The record came earlier, and the index has now read its words."""
 
 
-def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came]:
+def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[QueuedArrival]:
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
-        f"SELECT seq, record, author, kind, item, time, audience, item <> id, head OR {IN_JOIN}, shown,"  # noqa: S608
+        "SELECT seq, record, author, kind, item, time, audience, item <> id, head OR "
+        f"{IS_MERGED_BY_JOIN}, shown,"  # noqa: S608
         " is_derived, has_mentions, is_join, is_text FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),
     )
     return [
-        Came(number, rowid, AuthorId(author), kind, Cid(item), time, audience, *map(bool, told))
-        for number, rowid, author, kind, item, time, audience, *told in rows
+        QueuedArrival(number, rowid, AuthorId(author), kind, Cid(item), time, audience, *map(bool, flags))
+        for number, rowid, author, kind, item, time, audience, *flags in rows
     ]
 
 
-def forget_arrivals(db: sqlite3.Connection, upto: int) -> None:
-    """Drop the checked arrivals through `upto`."""
-    db.execute("DELETE FROM arrival WHERE seq <= ?", (upto,))
+def delete_arrivals(db: sqlite3.Connection, last_seq: int) -> None:
+    """Drop the checked arrivals through `last_seq`."""
+    db.execute("DELETE FROM arrival WHERE seq <= ?", (last_seq,))

@@ -8,33 +8,35 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 
-class Awaited(NamedTuple):
+class AwaitedText(NamedTuple):
     """The number of an item's first arrival, and those of the saved searches that it has matched."""
 
     seq: int
     watches: Sequence[int] = ()
 
 
-def awaited_text(db: sqlite3.Connection, rowid: int) -> Awaited | None:
+def awaited_text(db: sqlite3.Connection, rowid: int) -> AwaitedText | None:
     row = db.execute("SELECT seq, watches FROM awaited_text WHERE record = ?", (rowid,)).fetchone()
-    return None if row is None else Awaited(row[0], json.loads(row[1]))
+    return None if row is None else AwaitedText(row[0], json.loads(row[1]))
 
 
-def match_again(db: sqlite3.Connection, rowid: int) -> None:
+def requeue_for_matching(db: sqlite3.Connection, rowid: int) -> None:
     """Queue an item that has lost words. No trigger does so if it has none left."""
     db.execute(
         "INSERT INTO arrival (record, is_text) SELECT record, 1 FROM awaited_text WHERE record = ?", (rowid,)
     )
 
 
-def note_matches(db: sqlite3.Connection, arrival: int, state: Awaited, *, is_final: bool) -> None:
+def record_matches(db: sqlite3.Connection, arrival_seq: int, state: AwaitedText, *, is_final: bool) -> None:
     """Keep what a queued arrival matches, and withdraw the matches that its text has refuted."""
-    row = db.execute("SELECT record FROM arrival WHERE seq = ?", (arrival,)).fetchone()
+    row = db.execute("SELECT record FROM arrival WHERE seq = ?", (arrival_seq,)).fetchone()
     if row is None:
         return
     watches = json.dumps(state.watches)
-    refuted = "DELETE FROM watch_match WHERE record = ? AND watch NOT IN (SELECT value FROM json_each(?))"
-    if db.execute(refuted, (*row, watches)).rowcount:
+    delete_refuted = (
+        "DELETE FROM watch_match WHERE record = ? AND watch NOT IN (SELECT value FROM json_each(?))"
+    )
+    if db.execute(delete_refuted, (*row, watches)).rowcount:
         db.execute("INSERT INTO news_change (item) SELECT about FROM news WHERE record = ?", row)
     if is_final:
         db.execute("DELETE FROM awaited_text WHERE record = ?", row)

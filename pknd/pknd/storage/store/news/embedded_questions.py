@@ -5,37 +5,39 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.news.arrivals import last_arrival, note_arrivals
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
+from pknd.storage.store.news.arrivals import last_arrival_seq, queue_arrivals
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 
-_IS_UNTOLD = (
+_IS_UNREPORTED = (
     "record.rowid NOT IN (SELECT record FROM seen_news) AND NOT EXISTS"
     " (SELECT 1 FROM news WHERE news.record = record.rowid AND reason <> 'published')"
 )
 
 
-def embedded_questions(db: sqlite3.Connection, after: int, *, since: int, limit: int) -> list[StoredRecord]:
-    """List the newest questions from the time `since` (ms) on whose vectors have a `seq` above `after`.
+def embedded_questions(
+    db: sqlite3.Connection, after_seq: int, *, since: int, limit: int
+) -> list[StoredRecord]:
+    """List the newest questions from the time `since` (ms) on whose vectors have a `seq` above `after_seq`.
 
     Edited questions are left out, and so are those that are personal news already or were seen.
     """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT doc FROM embedding WHERE seq > ?)"  # noqa: S608
-        f" AND kind = 'question' AND id = item AND min(time, received) >= ? AND {_IS_UNTOLD}"
+        f" AND kind = 'question' AND id = item AND min(time, received) >= ? AND {_IS_UNREPORTED}"
         " ORDER BY received DESC LIMIT ?",
-        (after, since, limit),
+        (after_seq, since, limit),
     )
-    return [*map(held_of_row, rows)]
+    return [*map(stored_from_row, rows)]
 
 
 def make_question_news(db: sqlite3.Connection, question: Cid) -> None:
     """Give a question the reason `question`, unless it was deleted or seen meanwhile."""
-    row = db.execute(f"SELECT rowid FROM record WHERE id = ? AND {_IS_UNTOLD}", (question,)).fetchone()  # noqa: S608
+    row = db.execute(f"SELECT rowid FROM record WHERE id = ? AND {_IS_UNREPORTED}", (question,)).fetchone()  # noqa: S608
     if row is None:
         return
     # News take their numbers from the arrivals. A new number keeps an earlier "mark as read" from hiding it.
-    note_arrivals(db, row)
-    seq = last_arrival(db)
+    queue_arrivals(db, row)
+    seq = last_arrival_seq(db)
     db.execute("DELETE FROM arrival WHERE seq = ?", (seq,))
     # Only a new row wakes those who follow the news.
     db.execute("DELETE FROM news WHERE record = ?", row)

@@ -13,15 +13,15 @@ from pkn_protocol.records.ids import Cid, parse_did_key
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.settings import WATCHED
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.settings import SHARED_WATCH
 
 _KEY_BYTES = 16
-_LATEST = 2**48
+_MAX_TIME_MS = 2**48
 
 
 @value_class
-class Target:
+class WatchTarget:
     """An item, or else a folder of a tree. `tree` is a circle's audience or a person's did:key."""
 
     item: Cid | None = None
@@ -31,58 +31,71 @@ class Target:
     @property
     def key(self) -> str:
         """A digest, since the user's machines keep the key of an ended watch."""
-        return blake2b(encode(_fields(self)), digest_size=_KEY_BYTES).hexdigest()
+        return blake2b(encode(_target_fields(self)), digest_size=_KEY_BYTES).hexdigest()
 
 
 @value_class
 class WatchedRow:
-    """`made` is in ms. `was` is the key of the folder before it moved. `is_local`: it was made here."""
+    """`created_at` is in ms. `former_key` is the key of the folder before it moved.
 
-    target: Target
-    made: int
-    was: str | None = None
+    `is_local`: it was made here.
+    """
+
+    target: WatchTarget
+    created_at: int
+    former_key: str | None = None
     is_local: bool = False
 
 
 def watched_rows(db: sqlite3.Connection) -> list[WatchedRow]:
     """List all watches, the oldest first."""
-    return sorted(map(unpacked, WATCHED.members(db).values()), key=lambda one: one.made)
+    return sorted(map(decode_watch, SHARED_WATCH.members(db).values()), key=lambda row: row.created_at)
 
 
-def is_watched(db: sqlite3.Connection, target: Target) -> bool:
-    return WATCHED.of(target.key).exists(db)
+def is_watched(db: sqlite3.Connection, target: WatchTarget) -> bool:
+    return SHARED_WATCH.of(target.key).exists(db)
 
 
 def put_watched(db: sqlite3.Connection, row: WatchedRow) -> None:
-    WATCHED.of(row.target.key).put(db, packed(row))
+    SHARED_WATCH.of(row.target.key).put(db, encode_watch(row))
 
 
 def remove_watched(db: sqlite3.Connection, key: str) -> None:
-    WATCHED.of(key).remove(db)
+    SHARED_WATCH.of(key).remove(db)
     # Watches are private, so erase this one from SQLite's pages and backups too.
-    erasure_needed(db)
+    schedule_erasure(db)
 
 
-def packed(row: WatchedRow) -> bytes:
-    more: dict[str, Value | None] = {"made": row.made, "was": row.was, "local": row.is_local or None}
-    return encode(_fields(row.target) | {name: one for name, one in more.items() if one is not None})
+def encode_watch(row: WatchedRow) -> bytes:
+    extra_fields: dict[str, Value | None] = {
+        "made": row.created_at,
+        "was": row.former_key,
+        "local": row.is_local or None,
+    }
+    return encode(
+        _target_fields(row.target)
+        | {name: field_value for name, field_value in extra_fields.items() if field_value is not None}
+    )
 
 
-def unpacked(value: bytes) -> WatchedRow:
+def decode_watch(encoded: bytes) -> WatchedRow:
     """Read a watch, or raise ValueError."""
-    f = Fields(decode(value, most_bytes=limits.RECORD_BYTES))
-    target = Target(f.optional_record("item"))
+    fields = Fields(decode(encoded, most_bytes=limits.RECORD_BYTES))
+    target = WatchTarget(fields.optional_record("item"))
     if target.item is None:
-        if (path := read_path(f, "path", limits.PATH_BYTES)) is None:
+        if (path := read_path(fields, "path", limits.PATH_BYTES)) is None:
             raise ValueError("not a folder")
-        target = Target(None, f.text("tree", limits.RECORD_BYTES), path)
+        target = WatchTarget(None, fields.text("tree", limits.RECORD_BYTES), path)
         if name_in(target.tree) is None:
             parse_did_key(target.tree)
-    made, was = f.integer("made", 0, _LATEST), f.optional_text("was", 2 * _KEY_BYTES)
-    return WatchedRow(target, made, was, f.rest.get("local") is True)
+    created_at, former_key = (
+        fields.integer("made", 0, _MAX_TIME_MS),
+        fields.optional_text("was", 2 * _KEY_BYTES),
+    )
+    return WatchedRow(target, created_at, former_key, fields.rest.get("local") is True)
 
 
-def _fields(target: Target) -> dict[str, Value]:
+def _target_fields(target: WatchTarget) -> dict[str, Value]:
     if target.item is not None:
         return {"item": CidLink(target.item)}
     return {"tree": target.tree, "path": target.path}

@@ -9,8 +9,8 @@ from typing import Any
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.news.arrivals import last_arrival
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.news.arrivals import last_arrival_seq
 
 
 @value_class
@@ -37,42 +37,42 @@ class SavedWatch:
     only_texts: bool = False
 
 
-_NAMES = [column.name for column in fields(SavedWatch)]
-_COLUMNS = ", ".join(_NAMES)
+_COLUMN_NAMES = [column.name for column in fields(SavedWatch)]
+_COLUMNS = ", ".join(_COLUMN_NAMES)
 
 
 def saved_watches(db: sqlite3.Connection) -> list[SavedWatch]:
     """List all saved questions, oldest first."""
-    return [_watch(row) for row in db.execute(f"SELECT {_COLUMNS} FROM watch ORDER BY number")]  # noqa: S608
+    return [_watch_from_row(row) for row in db.execute(f"SELECT {_COLUMNS} FROM watch ORDER BY number")]  # noqa: S608
 
 
 def find_watch(db: sqlite3.Connection, name: str) -> SavedWatch | None:
     row = db.execute(f"SELECT {_COLUMNS} FROM watch WHERE name = ?", (name,)).fetchone()  # noqa: S608
-    return None if row is None else _watch(row)
+    return None if row is None else _watch_from_row(row)
 
 
 def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
     """Save a question for future arrivals, under an unused name."""
-    values = asdict(watch) | {"tags": json.dumps(watch.tags), "after": last_arrival(db), "number": None}
-    db.execute(f"INSERT INTO watch ({_COLUMNS}) VALUES (:{', :'.join(_NAMES)})", values)  # noqa: S608
+    values = asdict(watch) | {"tags": json.dumps(watch.tags), "after": last_arrival_seq(db), "number": None}
+    db.execute(f"INSERT INTO watch ({_COLUMNS}) VALUES (:{', :'.join(_COLUMN_NAMES)})", values)  # noqa: S608
 
 
 def remove_watch(db: sqlite3.Connection, name: str) -> None:
     """Remove a question and the news that only it caused."""
     db.execute("DELETE FROM watch WHERE name = ?", (name,))
     # Questions are private, so erase this one from SQLite's pages and backups too.
-    erasure_needed(db)
+    schedule_erasure(db)
     db.execute(
         "DELETE FROM news WHERE reason IS NULL"
         " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)"
     )
 
 
-def _watch(row: tuple[Any, ...]) -> SavedWatch:
-    found = SavedWatch(*row)
+def _watch_from_row(row: tuple[Any, ...]) -> SavedWatch:
+    watch = SavedWatch(*row)
     return replace(
-        found,
+        watch,
         tags=tuple(json.loads(row[2])),
-        sections=bool(found.sections),
-        only_texts=bool(found.only_texts),
+        sections=bool(watch.sections),
+        only_texts=bool(watch.only_texts),
     )

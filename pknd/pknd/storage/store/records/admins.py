@@ -19,14 +19,21 @@ def has_admin_right(db: sqlite3.Connection, record: Record) -> bool:
     return row.fetchone() is not None
 
 
-def noted_admins(db: sqlite3.Connection) -> dict[tuple[str, AuthorId], bytes | None]:
+def stored_admins(db: sqlite3.Connection) -> dict[tuple[str, AuthorId], bytes | None]:
     """Map circles with their admins to None, and with former admins to the digest of their departures."""
-    return {(circle, author): lists for circle, author, lists in db.execute("SELECT * FROM admin")}
+    return {
+        (circle, author): departure_digest
+        for circle, author, departure_digest in db.execute("SELECT * FROM admin")
+    }
 
 
-def note_admin(
-    db: sqlite3.Connection, circle: str, person: AuthorId, lists: bytes | None, ids: set[Cid]
+def put_admin(
+    db: sqlite3.Connection,
+    circle: str,
+    person: AuthorId,
+    departure_digest: bytes | None,
+    listed_ids: set[Cid],
 ) -> None:
-    db.execute("INSERT OR REPLACE INTO admin VALUES (?, ?, ?)", (circle, person, lists))
+    db.execute("INSERT OR REPLACE INTO admin VALUES (?, ?, ?)", (circle, person, departure_digest))
     db.execute("DELETE FROM admin_record WHERE circle = ? AND author = ?", (circle, person))
-    db.executemany("INSERT INTO admin_record VALUES (?, ?, ?)", [(circle, person, cid) for cid in ids])
+    db.executemany("INSERT INTO admin_record VALUES (?, ?, ?)", [(circle, person, cid) for cid in listed_ids])

@@ -10,8 +10,8 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.distinct import distinct_rows
-from pknd.storage.store.rows import insert_rows, select_found
+from pknd.storage.store.records.distinct_versions import distinct_rows_sql
+from pknd.storage.store.rows import insert_rows, select_from_values
 from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
@@ -22,90 +22,95 @@ _MAX_CHAIN_LENGTH = 16
 def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
     """Note the earlier items that some versions name, each with its row."""
     if rows := [(old, row) for row, item in items for old in item.was]:
-        insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, then="ON CONFLICT DO NOTHING")
+        insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, suffix="ON CONFLICT DO NOTHING")
         for old, _ in rows:
-            hand_over_files(db, old)
+            transfer_source_files(db, old)
 
 
-def new_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
+def replacement_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
     """Find the item that an id means now. An item with a current version stays where it is."""
-    found = later_items(db, old)
-    return found[0] if found and not has_head(db, old) else None
+    successors = successor_items(db, old)
+    return successors[0] if successors and not has_head(db, old) else None
 
 
-def shown_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
-    """Like `new_item_of`, but also find an item that lies in the trash, so that it does not seem erased."""
-    found, passed = _successors(db, old)
-    if not found and passed[1:]:
+def replacement_or_trashed(db: sqlite3.Connection, old: Cid) -> Cid | None:
+    """Like `replacement_of`, but also find an item that lies in the trash, so that it does not seem
+    erased.
+    """
+    successors, visited = _follow_moves(db, old)
+    if not successors and visited[1:]:
         query = "SELECT 1 FROM item_state WHERE item = ? AND trashed NOT NULL"
-        found = [item for item in passed if db.execute(query, (item,)).fetchone()]
-    return found[0] if found and found[0] != old and not has_head(db, old) else None
+        successors = [item for item in visited if db.execute(query, (item,)).fetchone()]
+    return successors[0] if successors and successors[0] != old and not has_head(db, old) else None
 
 
-def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
+def current_item_id(db: sqlite3.Connection, item: Cid) -> Cid:
     """Follow an item's moves, also into the trash."""
-    return shown_item_of(db, item) or item
+    return replacement_or_trashed(db, item) or item
 
 
-def present_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
-    """Map ids to their `present_id`. Few are named by a later item, and one query finds those."""
-    found = {item: item for item in items}
-    named = "SELECT column1 FROM found WHERE EXISTS (SELECT 1 FROM moved WHERE old = column1)"
-    return found | {old: present_id(db, old) for (old,) in select_found(db, named, [(one,) for one in found])}
+def current_item_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
+    """Map ids to their `current_item_id`. Few are named by a later item, and one query finds those."""
+    unchanged = {item: item for item in items}
+    query = "SELECT column1 FROM found WHERE EXISTS (SELECT 1 FROM moved WHERE old = column1)"
+    return unchanged | {
+        old: current_item_id(db, old)
+        for (old,) in select_from_values(db, query, [(item,) for item in unchanged])
+    }
 
 
-def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
+def replacement_in_range(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
     """Find the replacement of the one item in a range of ids. A retracted version stands for its item."""
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
         " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
         (low, high),
     )
-    found = {new for (old,) in rows.fetchall() if (new := shown_item_of(db, old))}
-    return found.pop() if len(found) == 1 else None
+    replacements = {new for (old,) in rows.fetchall() if (new := replacement_or_trashed(db, old))}
+    return replacements.pop() if len(replacements) == 1 else None
 
 
-def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
+def successor_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
     """List the current items in which an item's owner, or an admin of its circle, names it. Newest first."""
-    return _successors(db, old)[0]
+    return _follow_moves(db, old)[0]
 
 
-def _successors(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
+def _follow_moves(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
     """Follow an item's moves. Return the current items, and the passed ones from `old` on."""
-    found, passed = list[Cid](), [old]
-    for earlier in islice(passed, _MAX_CHAIN_LENGTH):
+    successors, visited = list[Cid](), [old]
+    for earlier in islice(visited, _MAX_CHAIN_LENGTH):
         claims = db.execute(
             f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
             " GROUP BY item, author ORDER BY min(time) DESC, item",
             (earlier,),
         ).fetchall()
-        owner = _owner(db, earlier) if claims else None
+        owner = _find_owner(db, earlier) if claims else None
         for item, author in claims:
-            if item not in passed and (author == owner or _is_admin_of(db, earlier, author)):
+            if item not in visited and (author == owner or _is_admin_of(db, earlier, author)):
                 # An admin's claim on a still earlier item may not count, so the items between lead on.
-                (found if has_head(db, item) else passed).append(item)
-        if found:
+                (successors if has_head(db, item) else visited).append(item)
+        if successors:
             break
-    return list(dict.fromkeys(found)), passed
+    return list(dict.fromkeys(successors)), visited
 
 
 def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
     """Tell whether a private item has taken an item's place."""
     query = "SELECT 1 FROM record WHERE item = ? AND head AND audience = 'private'"
-    return any(db.execute(query, (item,)).fetchone() for item in later_items(db, old))
+    return any(db.execute(query, (item,)).fetchone() for item in successor_items(db, old))
 
 
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
     """List the ids that lead to an item, also while it lies in the trash."""
-    rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows('?1')})", (item,))  # noqa: S608
-    return [old for (old,) in rows.fetchall() if shown_item_of(db, old) == item]
+    rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows_sql('?1')})", (item,))  # noqa: S608
+    return [old for (old,) in rows.fetchall() if replacement_or_trashed(db, old) == item]
 
 
 def has_head(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute("SELECT 1 FROM record WHERE item = ? AND head LIMIT 1", (item,)).fetchone() is not None
 
 
-def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
+def redirect_notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
     """Find the redirect notice that an audience change left in an old item."""
     if has_head(db, item):
         return None
@@ -122,18 +127,22 @@ def unchecked_notices(db: sqlite3.Connection) -> list[Cid]:
     ]
 
 
-def forget_notice(db: sqlite3.Connection, notice: Cid) -> None:
+def mark_notice_checked(db: sqlite3.Connection, notice: Cid) -> None:
     db.execute(
         "DELETE FROM unchecked_notice WHERE record = (SELECT rowid FROM record WHERE id = ?)", (notice,)
     )
 
 
-def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
+def transfer_source_files(db: sqlite3.Connection, old: Cid) -> None:
     """Point an old item's source files at its replacement, whichever machine changed the audience."""
-    if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := new_item_of(db, old)):
-        db.execute("UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_held(db, new), old))
+    if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (
+        new := replacement_of(db, old)
+    ):
+        db.execute(
+            "UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_stored_version(db, new), old)
+        )
         # A notice stays behind only if no reader lost the item.
-        if is_withdrawn(db, old) or notice_of(db, old) is None:
+        if is_withdrawn(db, old) or redirect_notice_of(db, old) is None:
             WITHDRAWN_ITEM.of(new).put(db, b"")
 
 
@@ -142,7 +151,7 @@ def is_withdrawn(db: sqlite3.Connection, item: Cid) -> bool:
     return WITHDRAWN_ITEM.of(item).exists(db)
 
 
-def first_held(db: sqlite3.Connection, new: Cid) -> Cid:
+def first_stored_version(db: sqlite3.Connection, new: Cid) -> Cid:
     """Find the earliest held version of an item that took another's place."""
     [version] = db.execute(
         "SELECT id FROM record CROSS JOIN moved ON moved.record = record.rowid"
@@ -152,7 +161,7 @@ def first_held(db: sqlite3.Connection, new: Cid) -> Cid:
     return Cid(version)
 
 
-def return_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:
+def restore_source_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:
     """Give an item's files back to a version of the earlier item. They count as changed."""
     db.execute(
         "UPDATE source SET item = ?, record = ?, digest = x'' WHERE item = ?",
@@ -171,7 +180,7 @@ def _is_admin_of(db: sqlite3.Connection, item: Cid, person: bytes) -> bool:
     return row is not None and bool(row[0] or (row[1] and has_admin_right(db, decode_record(row[1]))))
 
 
-def _owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
+def _find_owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
     """Find the owner of an item, whose `was` counts for it."""
     proven = db.execute(
         "SELECT author FROM record WHERE id = ?1"  # noqa: S608
@@ -181,7 +190,7 @@ def _owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
     ).fetchone()
     if proven is not None:
         return bytes(proven[0])
-    if (notice := notice_of(db, item)) is not None:
+    if (notice := redirect_notice_of(db, item)) is not None:
         return notice.author
     # New readers never had the item, and anybody can name an id. So the claim must be the only one,
     # and must not put anything into a text that its author did not write on.

@@ -16,15 +16,15 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.former_members import former_members, is_withheld
-from pknd.storage.store.records.ingest import ingest_unrefreshed, scope_of
-from pknd.storage.store.records.insertion import Row, index_versions, insert_records, next_rowid
-from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
-from pknd.storage.store.records.versions import expect_versions, refresh_stale
+from pknd.storage.store.records.ingest import ingest_without_refresh, scope_of
+from pknd.storage.store.records.insertion import NewRow, index_versions, insert_records, next_rowid
+from pknd.storage.store.records.refusals import IngestOutcome, IngestStatus, RefusalCache, refusal_of
+from pknd.storage.store.records.versions import mark_stale_for_batch, refresh_stale_items
 from pknd.storage.store.rows import select_in
 
 
 @value_class
-class Arrival:
+class IncomingRecord:
     """A verified record, with the `inner` record if it is sealed.
 
     `text` has all stems of the item's text, if available. `complete` means that the same transaction stores
@@ -37,45 +37,51 @@ class Arrival:
     complete: bool = False
 
     @property
-    def cited(self) -> Record:
+    def cited_record(self) -> Record:
         """The record that people cite."""
         return self.record if self.inner is None else self.inner
 
 
 def ingest_many(
     db: sqlite3.Connection,
-    arrivals: Sequence[Arrival],
+    arrivals: Sequence[IncomingRecord],
     *,
     now: int,
     near: Collection[AuthorId] = (),
-) -> list[Outcome]:
+) -> list[IngestOutcome]:
     """Ingest verified records in order, with the same outcomes as `ingest`."""
-    outcomes: list[Outcome] = []
-    for _, stretch in groupby(arrivals, key=_needs_states):
-        some = list(stretch)
-        later = (one.cited for one in some if one.cited.is_item and one.text is None)
-        expected = Counter(one.item for one in later if one.item is not None)
-        expect_versions(db, expected)
-        for new_items, group in groupby(some, key=_is_new_item):
+    outcomes: list[IngestOutcome] = []
+    for _, segment_group in groupby(arrivals, key=_needs_item_state):
+        segment = list(segment_group)
+        versions = (
+            arrival.cited_record
+            for arrival in segment
+            if arrival.cited_record.is_item and arrival.text is None
+        )
+        version_counts = Counter(record.item for record in versions if record.item is not None)
+        mark_stale_for_batch(db, version_counts)
+        for are_new_items, group in groupby(segment, key=_is_new_item):
             run = list(group)
-            if new_items and len(run) > 1:
-                outcomes += _Run(db, run, now, near).outcomes()
+            if are_new_items and len(run) > 1:
+                outcomes += _NewItemBatch(db, run, now, near).ingest_all()
             else:
-                outcomes += [_one(db, arrival, now, near) for arrival in run]
-            if new_items:
+                outcomes += [_ingest_single(db, arrival, now, near) for arrival in run]
+            if are_new_items:
                 # A first version has refreshed its item, and the others are still to come.
-                expect_versions(db, {one.cited.id: expected[one.cited.id] for one in run})
-    refresh_stale(db, near)
+                mark_stale_for_batch(
+                    db, {arrival.cited_record.id: version_counts[arrival.cited_record.id] for arrival in run}
+                )
+    refresh_stale_items(db, near)
     return outcomes
 
 
-def _needs_states(arrival: Arrival) -> bool:
+def _needs_item_state(arrival: IncomingRecord) -> bool:
     """Tell whether a record may act on an item's state. Versions and comments leave it stale until then."""
-    return not arrival.cited.is_item and arrival.cited.kind != "comment"
+    return not arrival.cited_record.is_item and arrival.cited_record.kind != "comment"
 
 
-def _is_new_item(arrival: Arrival) -> bool:
-    record, cited = arrival.record, arrival.cited
+def _is_new_item(arrival: IncomingRecord) -> bool:
+    record, cited = arrival.record, arrival.cited_record
     return (
         isinstance(cited.body, Item)
         and cited.item is None
@@ -85,73 +91,90 @@ def _is_new_item(arrival: Arrival) -> bool:
     )
 
 
-def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[AuthorId]) -> Outcome:
-    if _needs_states(arrival):
-        refresh_stale(db, near)
-    outcome = ingest_unrefreshed(db, arrival.record, now, arrival.inner, near, arrival.text)
-    if arrival.complete and outcome.status in (Status.ADDED, Status.KNOWN):
+def _ingest_single(
+    db: sqlite3.Connection, arrival: IncomingRecord, now: int, near: Collection[AuthorId]
+) -> IngestOutcome:
+    if _needs_item_state(arrival):
+        refresh_stale_items(db, near)
+    outcome = ingest_without_refresh(db, arrival.record, now, arrival.inner, near, arrival.text)
+    if arrival.complete and outcome.status in (IngestStatus.ADDED, IngestStatus.KNOWN):
         db.execute("UPDATE payload SET complete = 1 WHERE record = ?", (outcome.rowid,))
     return outcome
 
 
-class _Run:
+class _NewItemBatch:
     """Consecutive first versions of items."""
 
     def __init__(
-        self, db: sqlite3.Connection, run: Sequence[Arrival], now: int, near: Collection[AuthorId]
+        self, db: sqlite3.Connection, arrivals: Sequence[IncomingRecord], now: int, near: Collection[AuthorId]
     ) -> None:
         self._db = db
-        self._run = run
+        self._arrivals = arrivals
         self._now = now
         self._near = near
-        self._facts = Facts(db)
-        self._former = {author for author, _ in former_members(db)}
-        self._next = next_rowid(db)
+        self._facts = RefusalCache(db)
+        self._former_members = {author for author, _ in former_members(db)}
+        self._next_rowid = next_rowid(db)
         # Ids that are held, referenced, retracted, or earlier in this run.
-        self._met = self._already_met()
+        self._known_ids = self._read_known_ids()
 
-    def outcomes(self) -> list[Outcome]:
-        outcomes: list[Outcome] = []
-        rows: list[Row] = []
-        others: list[tuple[int, Arrival]] = []
-        for arrival in self._run:
-            ids = (arrival.record.id, arrival.cited.id)
-            if not self._met.isdisjoint(ids) or self._is_withheld(arrival):
-                others.append((len(outcomes), arrival))
-                outcomes.append(Outcome(Status.KNOWN))
+    def ingest_all(self) -> list[IngestOutcome]:
+        outcomes: list[IngestOutcome] = []
+        rows: list[NewRow] = []
+        deferred: list[tuple[int, IncomingRecord]] = []
+        for arrival in self._arrivals:
+            ids = (arrival.record.id, arrival.cited_record.id)
+            if not self._known_ids.isdisjoint(ids) or self._is_withheld(arrival):
+                deferred.append((len(outcomes), arrival))
+                outcomes.append(IngestOutcome(IngestStatus.KNOWN))
                 continue
-            refusal = refusal_of(arrival.record, arrival.inner, self._now, self._facts)
-            if refusal is None:
-                self._met.update(ids)
-                refusal = Outcome(Status.ADDED, self._next + len(rows))
-                rows += self._rows(arrival, refusal.rowid)
-            outcomes.append(refusal)
+            outcome = refusal_of(arrival.record, arrival.inner, self._now, self._facts)
+            if outcome is None:
+                self._known_ids.update(ids)
+                outcome = IngestOutcome(IngestStatus.ADDED, self._next_rowid + len(rows))
+                rows += self._build_rows(arrival, outcome.rowid)
+            outcomes.append(outcome)
         if rows:
             insert_records(self._db, rows)
             index_versions(self._db, [row for row in rows if row.head], self._near)
-        for number, arrival in others:
-            outcomes[number] = _one(self._db, arrival, self._now, self._near)
+        for position, arrival in deferred:
+            outcomes[position] = _ingest_single(self._db, arrival, self._now, self._near)
         return outcomes
 
-    def _is_withheld(self, one: Arrival) -> bool:
-        return one.record.author in self._former and is_withheld(self._db, one.cited, one.record)
+    def _is_withheld(self, arrival: IncomingRecord) -> bool:
+        return arrival.record.author in self._former_members and is_withheld(
+            self._db, arrival.cited_record, arrival.record
+        )
 
-    def _already_met(self) -> set[bytes]:
-        ids = [cid for one in self._run for cid in dict.fromkeys((one.record.id, one.cited.id))]
-        met: set[bytes] = set()
+    def _read_known_ids(self) -> set[bytes]:
+        ids = [
+            cid
+            for arrival in self._arrivals
+            for cid in dict.fromkeys((arrival.record.id, arrival.cited_record.id))
+        ]
+        known_ids: set[bytes] = set()
         for statement in (
             "SELECT id FROM record WHERE id IN",
             "SELECT item FROM record WHERE item IN",
             "SELECT item FROM retracted WHERE item IN",
         ):
-            met.update(bytes(cid) for (cid,) in select_in(self._db, statement, ids) if isinstance(cid, bytes))
-        return met
+            known_ids.update(
+                bytes(cid) for (cid,) in select_in(self._db, statement, ids) if isinstance(cid, bytes)
+            )
+        return known_ids
 
-    def _rows(self, one: Arrival, rowid: int) -> Iterable[Row]:
+    def _build_rows(self, arrival: IncomingRecord, rowid: int) -> Iterable[NewRow]:
         # The inner row first: the outer one refers to it.
-        scope, is_open = scope_of(one.record), one.inner is None
-        yield Row(
-            rowid, one.cited, scope, self._now, is_open, head=True, text=one.text, complete=one.complete
+        scope, is_unsealed = scope_of(arrival.record), arrival.inner is None
+        yield NewRow(
+            rowid,
+            arrival.cited_record,
+            scope,
+            self._now,
+            is_unsealed,
+            head=True,
+            text=arrival.text,
+            complete=arrival.complete,
         )
-        if not is_open:
-            yield Row(rowid + 1, one.record, scope, self._now, wire=True, inner=rowid)
+        if not is_unsealed:
+            yield NewRow(rowid + 1, arrival.record, scope, self._now, wire=True, inner=rowid)

@@ -14,14 +14,14 @@ from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Retracti
 from pkn_protocol.trust.quotas import Caps
 from pknd.storage.store.records.removed_devices import removed_at
 
-_RESERVE = 2
+_RESERVE_FACTOR = 2
 """Retractions and withdrawals may fill this multiple of their cap."""
 _KEY_BYTES = 4096
 """Weight of an epoch's key. It is small on disk, but costs a proof on every connection."""
 _MIN_KEYS = 128
 
-_OF_KIND = "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
-_HELD = {
+_BYTES_OF_KIND = "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
+_BYTES_BY_CAP_CLASS = {
     "removal": "SELECT total(length(block)) FROM device_retraction AS said JOIN device USING (author, device)"
     " JOIN record ON record.rowid = said.record WHERE said.author = :author",
     "other removal": "SELECT total(length(block)) FROM record WHERE author = :author AND kind = 'retraction'"
@@ -31,45 +31,51 @@ _HELD = {
 
 
 class CapCheck:
-    """One transaction's check of caps. `exceeded` has the authors of rejected records."""
+    """One transaction's check of caps. `exceeding_authors` has the authors of rejected records."""
 
-    def __init__(self, db: sqlite3.Connection, caps: Callable[[AuthorId], Caps | None]) -> None:
-        self.exceeded: set[AuthorId] = set()
+    def __init__(self, db: sqlite3.Connection, caps_of: Callable[[AuthorId], Caps | None]) -> None:
+        self.exceeding_authors: set[AuthorId] = set()
         self._db = db
-        self._caps = cache(caps)
-        self._held: dict[tuple[AuthorId, str], int] = {}
-        self._excepted: set[tuple[AuthorId, bytes | None]] = set()
+        self._caps_of = cache(caps_of)
+        self._stored_bytes: dict[tuple[AuthorId, str], int] = {}
+        self._used_exceptions: set[tuple[AuthorId, bytes | None]] = set()
 
-    def admits(self, record: Record, inner: Record | None = None) -> bool:
+    def try_admit(self, record: Record, inner: Record | None = None) -> bool:
         """Tell whether a record may be stored, and count it if so."""
-        caps = self._caps(record.author)
+        caps = self._caps_of(record.author)
         if caps is None:
             return True
-        kind = self._kind(record)
+        kind = self._cap_class(record)
         cap = caps.work if kind == "work" else caps.each_kind
-        if cap is None or self._exists("record WHERE id = ?", record.id):
+        if cap is None or self._row_exists("record WHERE id = ?", record.id):
             return True
         key = (record.author, kind)
-        if key not in self._held:
-            held = self._db.execute(_HELD.get(kind, _OF_KIND), {"author": record.author, "kind": kind})
-            self._held[key] = int(held.fetchone()[0])
-        total = self._held[key] + len(record.block)
-        if total > cap and not self._is_exception(inner or record, kind, in_reserve=total <= _RESERVE * cap):
-            self.exceeded.add(record.author)
+        if key not in self._stored_bytes:
+            cursor = self._db.execute(
+                _BYTES_BY_CAP_CLASS.get(kind, _BYTES_OF_KIND), {"author": record.author, "kind": kind}
+            )
+            self._stored_bytes[key] = int(cursor.fetchone()[0])
+        total = self._stored_bytes[key] + len(record.block)
+        if total > cap and not self._is_exception(
+            inner or record, kind, in_reserve=total <= _RESERVE_FACTOR * cap
+        ):
+            self.exceeding_authors.add(record.author)
             return False
-        self._held[key] = total
+        self._stored_bytes[key] = total
         return True
 
-    def admits_keys(self, author: AuthorId) -> bool:
+    def can_store_keys(self, author: AuthorId) -> bool:
         """Tell whether more epoch keys of an author may be stored."""
-        caps = self._caps(author)
-        held: int = self._db.execute("SELECT count(*) FROM epoch WHERE author = ?", (author,)).fetchone()[0]
-        return caps is None or held < max(_MIN_KEYS, caps.each_kind // _KEY_BYTES)
+        caps = self._caps_of(author)
+        key_count: int = self._db.execute(
+            "SELECT count(*) FROM epoch WHERE author = ?", (author,)
+        ).fetchone()[0]
+        return caps is None or key_count < max(_MIN_KEYS, caps.each_kind // _KEY_BYTES)
 
-    def _kind(self, record: Record) -> str:
+    def _cap_class(self, record: Record) -> str:
         """Return a record's cap class. Separate caps keep a thief's flood from blocking the removal."""
         if isinstance(record.body, DeviceRetraction):
-            is_known = self._exists(
+            is_known = self._row_exists(
                 "device WHERE device = ? AND author = ?", record.body.device, record.author
             )
             return "removal" if is_known and record.understood else "other removal"
@@ -82,22 +88,22 @@ class CapCheck:
             return False
         if isinstance(body, DeviceRetraction):
             is_first = removed_at(self._db, author, body.device) is None
-            return kind == "removal" and is_first and self._once(author, body.device)
+            return kind == "removal" and is_first and self._claim_exception(author, body.device)
         if isinstance(body, Retraction) and (in_reserve or kind == "work"):
-            deletes = self._exists(
+            deletes = self._row_exists(
                 "record WHERE (item = ?1 OR id = ?1)"
                 " AND +author = ?2 AND kind <> 'retraction'"
                 " AND NOT EXISTS (SELECT 1 FROM retracted WHERE item = ?1 AND author = ?2)",
                 record.item,
                 author,
             )
-            return deletes and self._once(author, record.item)
+            return deletes and self._claim_exception(author, record.item)
         return in_reserve and isinstance(body, Vouch) and not body.vouched
 
-    def _once(self, author: AuthorId, target: bytes | None) -> bool:
-        is_new = (author, target) not in self._excepted
-        self._excepted.add((author, target))
+    def _claim_exception(self, author: AuthorId, target: bytes | None) -> bool:
+        is_new = (author, target) not in self._used_exceptions
+        self._used_exceptions.add((author, target))
         return is_new
 
-    def _exists(self, rows: str, *values: object) -> bool:
-        return self._db.execute(f"SELECT 1 FROM {rows} LIMIT 1", values).fetchone() is not None  # noqa: S608
+    def _row_exists(self, from_where: str, *values: object) -> bool:
+        return self._db.execute(f"SELECT 1 FROM {from_where} LIMIT 1", values).fetchone() is not None  # noqa: S608

@@ -8,59 +8,69 @@ from collections.abc import Collection, Mapping
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import Quota, circle_cuts, circles_room
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.floors import floors
-from pknd.storage.store.records.retention import cut_records, database_bytes
-from pknd.storage.store.settings import SPARE_AT_CUT
+from pknd.storage.store.records.floors import all_floors
+from pknd.storage.store.records.retention import database_bytes, trim_to_quota
+from pknd.storage.store.settings import SPARE_BYTES_AT_FLOOR
 
-_GAIN_SHARE = 10
+_LIFT_DIVISOR = 10
 """A floor is lifted when circles have gained this part of their room. Less would soon be cut again."""
 
 
 @value_class
 class CircleQuota:
-    """`circles` has the authors of each; `own` the quotas that some have within the horizon as well."""
+    """`circles` has the authors of each; `personal_quotas` the quotas that some have within the horizon as
+    well.
+    """
 
     circles: Collection[frozenset[AuthorId]]
-    own: Mapping[AuthorId, Quota]
+    personal_quotas: Mapping[AuthorId, Quota]
     max_disk: int
 
-    def keep(self, db: sqlite3.Connection) -> None:
+    def enforce(self, db: sqlite3.Connection) -> None:
         """Raise floors until the records of all circles fit."""
         room = circles_room(self.max_disk)
         if self.circles and database_bytes(db) > room:
-            cuts = circle_cuts(self.circles, self._charged(db), room)
+            cuts = circle_cuts(self.circles, self._charged_bytes(db), room)
             for author, size in cuts.items():
-                cut_records(db, author, Quota(size + self._own(author)))
-            self.note_cuts(db, cuts)
+                trim_to_quota(db, author, Quota(size + self._personal_bytes(author)))
+            self.record_cuts(db, cuts)
 
-    def note_cuts(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
+    def record_cuts(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
         """Remember how much room there was when the floors of these authors rose."""
         if authors:
-            spare = self._spare(db)
+            spare = self._spare_bytes(db)
             for author in authors:
-                SPARE_AT_CUT.of(author).put(db, spare)
+                SPARE_BYTES_AT_FLOOR.of(author).put(db, spare)
 
-    def liftable(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[AuthorId]:
+    def liftable_authors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[AuthorId]:
         """Find those of some authors whose floor rose when there was clearly less room."""
-        cut = {one: SPARE_AT_CUT.of(one).get(db) for one in floors(db) if one in authors}
-        if not cut:
+        spare_by_author = {
+            author: SPARE_BYTES_AT_FLOOR.of(author).get(db) for author in all_floors(db) if author in authors
+        }
+        if not spare_by_author:
             return []
-        spare = self._spare(db) - circles_room(self.max_disk) // _GAIN_SHARE
-        return [one for one, before in cut.items() if before is None or before < spare]
+        spare = self._spare_bytes(db) - circles_room(self.max_disk) // _LIFT_DIVISOR
+        return [
+            author
+            for author, spare_at_cut in spare_by_author.items()
+            if spare_at_cut is None or spare_at_cut < spare
+        ]
 
-    def lift(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
-        """Take away the floors that are `liftable`."""
-        for author in self.liftable(db, authors):
+    def lift_floors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
+        """Take away the floors that are `liftable_authors`."""
+        for author in self.liftable_authors(db, authors):
             db.execute("DELETE FROM floor WHERE author = ?", (author,))
-            SPARE_AT_CUT.of(author).remove(db)
+            SPARE_BYTES_AT_FLOOR.of(author).remove(db)
 
-    def _own(self, author: AuthorId) -> int:
-        return self.own[author].bytes if author in self.own else 0
+    def _personal_bytes(self, author: AuthorId) -> int:
+        return self.personal_quotas[author].bytes if author in self.personal_quotas else 0
 
-    def _charged(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
+    def _charged_bytes(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
         authors = frozenset[AuthorId]().union(*self.circles)
         rows = db.execute("SELECT author, sum(bytes) FROM period_sum WHERE period <> 0 GROUP BY author")
-        return {one: max(0, size - self._own(one)) for one, size in rows if one in authors}
+        return {
+            author: max(0, size - self._personal_bytes(author)) for author, size in rows if author in authors
+        }
 
-    def _spare(self, db: sqlite3.Connection) -> int:
-        return circles_room(self.max_disk) - sum(self._charged(db).values())
+    def _spare_bytes(self, db: sqlite3.Connection) -> int:
+        return circles_room(self.max_disk) - sum(self._charged_bytes(db).values())

@@ -12,10 +12,17 @@ from pkn_protocol.questions.state import forwarding_reports
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.referrals import SOLVED, is_kept_note, original_of, referral_in
-from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.audience_changes import replacement_of
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import BY_COLLEAGUE, BY_KNOWN, StoredRecord, decoded, get, versions
-from pknd.storage.store.records.remarks import REMARKS
+from pknd.storage.store.records.lookup import (
+    BY_COLLEAGUE,
+    BY_KNOWN,
+    StoredRecord,
+    decode_stored,
+    get_record,
+    stored_versions,
+)
+from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER
 
@@ -24,22 +31,25 @@ _BY_SOLVER = (
     " CROSS JOIN record AS answer ON answer.id = named"
     f" WHERE mark.item = ?1 AND mark.author = ?2 AND mark.mark = '{SOLVED}')"
 )
-_COMMENTS = (
-    f"SELECT block, received FROM record WHERE item = ?1 AND kind = 'comment' AND {REMARKS} AND understood"  # noqa: S608
+_SELECT_COMMENTS = (
+    f"SELECT block, received FROM record WHERE item = ?1 AND kind = 'comment' AND {IS_REMARK} AND understood"  # noqa: S608
     f" AND (audience NOT NULL OR author = ?2 OR {BY_KNOWN} OR {BY_COLLEAGUE} OR {_BY_SOLVER})"
 )
 """SQL for the comments that can bear on a conversation. Strangers can write any number on a public one."""
 
 
-def read_side(db: sqlite3.Connection, item: Cid, also: Iterable[Record] = ()) -> Side:
-    """Read a question or referral. Of strangers' public comments it has only those in `also`."""
+def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record] = ()) -> Side:
+    """Read a question or referral. Of strangers' public comments it has only those in `extra_comments`."""
     state = state_of(db, item)
-    held = current_version(db, item)
-    rows = [(decoded(block), received) for block, received in db.execute(_COMMENTS, (item, state.owner))]
-    comments = {record.id: record for record in (*also, *(record for record, _ in rows))}
+    current = current_version(db, item)
+    rows = [
+        (decode_stored(block), received)
+        for block, received in db.execute(_SELECT_COMMENTS, (item, state.owner))
+    ]
+    comments = {record.id: record for record in (*extra_comments, *(record for record, _ in rows))}
     return Side(
         item,
-        held.record if held else None,
+        current.record if current else None,
         state.owner,
         tuple(comments.values()),
         {record.id: received for record, received in rows},
@@ -49,31 +59,31 @@ def read_side(db: sqlite3.Connection, item: Cid, also: Iterable[Record] = ()) ->
     )
 
 
-def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[ReferralCandidate, ...]:
+def read_referrals(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[ReferralCandidate, ...]:
     """Read the user's items that may be referrals of a question, the oldest first."""
-    reported = [way.referral for way in forwarding_reports(question) if way.carrier == me]
-    linking = [item for item in _linking(db, question.item, "question") if owner_of(db, item) == me]
-    passages = []
+    reported = [progress.referral for progress in forwarding_reports(question) if progress.carrier == me]
+    linking = [item for item in _derived_items(db, question.item, "question") if owner_of(db, item) == me]
+    referrals = []
     for item in dict.fromkeys((*linking, *reported)):
-        held = [version.record for version in versions(db, item)]
-        if item in reported or any(question_of(version) == question.item for version in held):
-            own = tuple(version for version in held if version.author == me)
-            written = frozenset(map(Cid, COPIED_ANSWER.of(item, "").members(db).values()))
-            passages.append(ReferralCandidate(read_side(db, item), own, written))
-    return tuple(passages)
+        records = [version.record for version in stored_versions(db, item)]
+        if item in reported or any(question_of(version) == question.item for version in records):
+            own_versions = tuple(version for version in records if version.author == me)
+            copied_versions = frozenset(map(Cid, COPIED_ANSWER.of(item, "").members(db).values()))
+            referrals.append(ReferralCandidate(read_side(db, item), own_versions, copied_versions))
+    return tuple(referrals)
 
 
-def read_carried(db: sqlite3.Connection, item: Cid, me: AuthorId) -> CarriedQuestion:
+def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> CarriedQuestion:
     """Read a question with all that its go-between's duties depend on."""
     question = read_side(db, item)
-    passages = read_passages(db, question, me)
-    sides = (question, *(passage.side for passage in passages))
+    referrals = read_referrals(db, question, me)
+    sides = (question, *(referral.side for referral in referrals))
     onward = [name for side in sides for name, post in side.posts.items() if post.comment.onward]
     return CarriedQuestion(
         question,
-        passages,
-        retracted=frozenset(name for name in originals_in(sides, me) if is_retracted(db, name)),
-        forbidden=frozenset(name for name in onward if _is_forbidden(db, name, me)),
+        referrals,
+        retracted=frozenset(name for name in copied_originals(sides, me) if is_retracted(db, name)),
+        forbidden=frozenset(name for name in onward if _is_copy_forbidden(db, name, me)),
         last_copy_ids={
             Cid(bytes.fromhex(original)): Cid(name)
             for side in sides
@@ -82,7 +92,7 @@ def read_carried(db: sqlite3.Connection, item: Cid, me: AuthorId) -> CarriedQues
     )
 
 
-def originals_in(sides: Iterable[Side], carrier: AuthorId) -> set[Cid]:
+def copied_originals(sides: Iterable[Side], carrier: AuthorId) -> set[Cid]:
     """Collect the names of the comments that a go-between has copied."""
     copies = (record for side in sides for record in side.comments if record.author == carrier)
     return set(filter(None, map(original_of, copies)))
@@ -93,7 +103,7 @@ def question_of(version: Record) -> Cid | None:
     return next(iter(body_of(version).links), None) if referral_in(version) else None
 
 
-def comment_with(db: sqlite3.Connection, note: Cid, author: AuthorId | None = None) -> Record | None:
+def enclosing_comment(db: sqlite3.Connection, note: Cid, author: AuthorId | None = None) -> Record | None:
     """Find the comment that encloses a note. Anybody can name it, so its `author` is given where known."""
     rows = db.execute(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE brings = ?1"
@@ -101,23 +111,34 @@ def comment_with(db: sqlite3.Connection, note: Cid, author: AuthorId | None = No
         " AND +kind = 'comment' AND +shown AND +author = coalesce(?2, author) ORDER BY +time, +id",
         (note, author),
     )
-    comments = (decoded(block) for (block,) in rows.fetchall())
+    comments = (decode_stored(block) for (block,) in rows.fetchall())
     return next(
-        (found for found in comments if isinstance(found.body, Comment) and found.body.encloses == note), None
+        (
+            comment
+            for comment in comments
+            if isinstance(comment.body, Comment) and comment.body.encloses == note
+        ),
+        None,
     )
 
 
-def kept_copies(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[StoredRecord]:
+def kept_notes(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[StoredRecord]:
     """List the notes that an asker has kept of an enclosure, the oldest first. Some may be in the trash."""
-    items = (item for item in _linking(db, note, "note") if owner_of(db, item) == asker)
-    notes = (held for item in items if not has_ended(db, item) and (held := current_version(db, item)))
-    return [held for held in notes if is_kept_note(held.record) and body_of(held.record).links[:1] == (note,)]
+    items = (item for item in _derived_items(db, note, "note") if owner_of(db, item) == asker)
+    notes = (stored for item in items if not has_ended(db, item) and (stored := current_version(db, item)))
+    return [
+        stored
+        for stored in notes
+        if is_kept_note(stored.record) and body_of(stored.record).links[:1] == (note,)
+    ]
 
 
 def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) -> bool:
     """Tell whether a record was deleted. After a restore or on a new device it may only be missing."""
     query = "SELECT 1 FROM retracted WHERE item = ? AND author = coalesce(?, author)"
-    return bool(db.execute(query, (name, by)).fetchone()) and not (get(db, name) or current_version(db, name))
+    return bool(db.execute(query, (name, by)).fetchone()) and not (
+        get_record(db, name) or current_version(db, name)
+    )
 
 
 def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
@@ -128,10 +149,10 @@ def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
 def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None = None) -> bool:
     """Tell whether an item, or a version of it, was taken from its readers for good. The trash is not."""
     is_dropped = version is not None and version in dropped_versions(db, item)
-    return is_dropped or is_deleted(db, item) or new_item_of(db, item) is not None
+    return is_dropped or is_deleted(db, item) or replacement_of(db, item) is not None
 
 
-def _linking(db: sqlite3.Connection, target: Cid, kind: str) -> list[Cid]:
+def _derived_items(db: sqlite3.Connection, target: Cid, kind: str) -> list[Cid]:
     rows = db.execute(
         "SELECT item FROM link CROSS JOIN record ON record.rowid = link.record"
         " WHERE target = ? AND +kind = ? AND is_derived GROUP BY item ORDER BY min(time), item",
@@ -140,7 +161,7 @@ def _linking(db: sqlite3.Connection, target: Cid, kind: str) -> list[Cid]:
     return [Cid(item) for (item,) in rows]
 
 
-def _is_forbidden(db: sqlite3.Connection, original: Cid, me: AuthorId) -> bool:
+def _is_copy_forbidden(db: sqlite3.Connection, original: Cid, me: AuthorId) -> bool:
     query = (
         "SELECT 1 FROM named_id CROSS JOIN record ON record.rowid = named_id.record"
         " WHERE named = ? AND +kind = 'retraction' AND +author = ?"

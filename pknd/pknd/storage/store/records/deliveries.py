@@ -19,18 +19,18 @@ from pkn_protocol.records.referrals import status_of
 from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
-_PACKED_BYTES = 1024 * 1024
+_MAX_PACKED_BYTES = 1024 * 1024
 """A larger payload lies outside the mailbox's packs, so a pack's receipt says nothing of it."""
-PUBLIC = "public"
-DELETIONS = ("retraction", "drop")
+PUBLIC_AUDIENCE = "public"
+DELETION_KINDS = ("retraction", "drop")
 """The only public records that wait for a receipt."""
-_WITHOUT_HEAD = ("comment", *DELETIONS, "departure")
-_CURRENT = f"(record.head OR record.kind IN {_WITHOUT_HEAD})"
-_ROWS = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
-_SEALED_IN = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
+_HEADLESS_KINDS = ("comment", *DELETION_KINDS, "departure")
+_IS_CURRENT = f"(record.head OR record.kind IN {_HEADLESS_KINDS})"
+_UNDELIVERED = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
+_BY_SEALED_ID = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
 
 
-class Stage(IntEnum):
+class DeliveryStage(IntEnum):
     UNKNOWN = 0
     """Another device of the user wrote it, and has said nothing of it. No face shows it."""
     LOCAL = 1
@@ -39,13 +39,13 @@ class Stage(IntEnum):
 
 
 class PendingDelivery(NamedTuple):
-    sealed: Cid
+    sealed_id: Cid
     row: int
     stage: int
-    is_writing: bool
+    is_content: bool
 
 
-class Tally(NamedTuple):
+class UndeliveredCounts(NamedTuple):
     audience: str
     stage: int
     pages: int
@@ -55,7 +55,7 @@ class Tally(NamedTuple):
     member_changes: int = 0
 
 
-def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
+def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
     """Note those of some new records, each with its row, that the user wrote for other people."""
     db.executemany(
         "INSERT OR IGNORE INTO undelivered SELECT ?, ? IS (SELECT value FROM setting WHERE key = ?)"
@@ -63,36 +63,43 @@ def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) 
         [
             (row, record.by, DEVICE.key, OWNER.key, record.author)
             for row, record in records
-            if record.audience not in (None, "private") and (record.is_item or record.kind in _WITHOUT_HEAD)
+            if record.audience not in (None, "private") and (record.is_item or record.kind in _HEADLESS_KINDS)
             if not is_recognised_part(record) and status_of(record) is None
         ],
     )
 
 
-def note_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> None:
+def track_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> None:
     """Note this device's deletion of writing, before it takes effect. pknd also retracts its own records."""
     if record.by == DEVICE.get(db):
         kinds = db.execute(
             "SELECT DISTINCT kind FROM record WHERE id = ?1 OR item = ?1", (record.item,)
         ).fetchall()
         if any(kind in ITEM_KINDS or kind == "comment" for (kind,) in kinds):
-            db.execute("INSERT OR IGNORE INTO undelivered VALUES (?, ?)", (row, Stage.LOCAL))
+            db.execute("INSERT OR IGNORE INTO undelivered VALUES (?, ?)", (row, DeliveryStage.LOCAL))
 
 
-def note_receipts(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
+def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
     """Note that another person has these records with their contents. Their earlier versions go too."""
-    db.executemany(f"DELETE FROM undelivered WHERE {_SEALED_IN}", [(cid,) for cid in sealed])  # noqa: S608
-    db.execute(f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_ROWS} WHERE NOT {_CURRENT})")  # noqa: S608
+    db.executemany(f"DELETE FROM undelivered WHERE {_BY_SEALED_ID}", [(cid,) for cid in sealed_ids])  # noqa: S608
+    db.execute(
+        f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_UNDELIVERED} WHERE NOT {_IS_CURRENT})"
+    )  # noqa: S608
 
 
-def note_delivered(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
+def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
     """Note that another person has taken these records from the mailbox. A large file waits for `copies`."""
-    large = f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_SEALED_IN}"  # noqa: S608
-    large += " AND kind = 'file' AND size > ?"
-    note_receipts(db, [cid for cid in sealed if not db.execute(large, (cid, _PACKED_BYTES)).fetchone()])
+    large_file_query = (
+        f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_BY_SEALED_ID}"  # noqa: S608
+    )
+    large_file_query += " AND kind = 'file' AND size > ?"
+    record_receipts(
+        db,
+        [cid for cid in sealed_ids if not db.execute(large_file_query, (cid, _MAX_PACKED_BYTES)).fetchone()],
+    )
 
 
-def note_copies(db: sqlite3.Connection, record: Record) -> None:
+def record_copies_receipt(db: sqlite3.Connection, record: Record) -> None:
     """Take another member's `copies` as a receipt for those files."""
     if record.kind == COPIES and record.understood:
         db.executemany(
@@ -100,58 +107,63 @@ def note_copies(db: sqlite3.Connection, record: Record) -> None:
             " WHERE record = (SELECT rowid FROM record WHERE id = ? AND audience = ? AND author <> ?)",
             [
                 (cid, record.audience, record.author)
-                for cid, is_held in read_copies(record).items()
-                if is_held
+                for cid, has_copy in read_copies(record).items()
+                if has_copy
             ],
         )
 
 
-def note_on_own_devices(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
-    _move(db, sealed, (Stage.UNKNOWN, Stage.LOCAL), Stage.OWN_DEVICES)
+def mark_on_own_devices(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
+    _change_stage(db, sealed_ids, (DeliveryStage.UNKNOWN, DeliveryStage.LOCAL), DeliveryStage.OWN_DEVICES)
 
 
-def note_posted(db: sqlite3.Connection, sealed: Iterable[Cid], *, is_posted: bool = True) -> None:
+def mark_in_mailbox(db: sqlite3.Connection, sealed_ids: Iterable[Cid], *, is_posted: bool = True) -> None:
     """Note that records lie in the mailbox with their contents, or no longer."""
     if is_posted:
-        _move(db, sealed, (Stage.LOCAL, Stage.OWN_DEVICES), Stage.MAILBOX)
+        _change_stage(db, sealed_ids, (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES), DeliveryStage.MAILBOX)
     else:
-        _move(db, sealed, (Stage.MAILBOX, Stage.MAILBOX), Stage.LOCAL)
+        _change_stage(db, sealed_ids, (DeliveryStage.MAILBOX, DeliveryStage.MAILBOX), DeliveryStage.LOCAL)
 
 
-def _move(db: sqlite3.Connection, sealed: Iterable[Cid], old: tuple[Stage, Stage], new: Stage) -> None:
+def _change_stage(
+    db: sqlite3.Connection,
+    sealed_ids: Iterable[Cid],
+    old_range: tuple[DeliveryStage, DeliveryStage],
+    new_stage: DeliveryStage,
+) -> None:
     db.executemany(
-        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_SEALED_IN}",  # noqa: S608
-        [(new, *old, cid) for cid in sealed],
+        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_BY_SEALED_ID}",  # noqa: S608
+        [(new_stage, *old_range, cid) for cid in sealed_ids],
     )
 
 
-def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[PendingDelivery]:
+def pending_deliveries(db: sqlite3.Connection, audiences: Collection[str]) -> list[PendingDelivery]:
     """List the records that wait for a receipt, newest first."""
     rows = db.execute(
-        f"SELECT sealed.id, record.rowid, stage, record.head OR record.kind = 'comment' FROM {_ROWS}"  # noqa: S608
-        f" CROSS JOIN record AS sealed ON sealed.inner = record.rowid WHERE {_CURRENT}"
+        f"SELECT sealed.id, record.rowid, stage, record.head OR record.kind = 'comment' FROM {_UNDELIVERED}"  # noqa: S608
+        f" CROSS JOIN record AS sealed ON sealed.inner = record.rowid WHERE {_IS_CURRENT}"
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC",
         tuple(audiences),
     )
     return [PendingDelivery(*row) for row in rows]
 
 
-def waiting_in_public(db: sqlite3.Connection) -> list[PendingDelivery]:
-    rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_ROWS} WHERE wire")  # noqa: S608
+def pending_public_deletions(db: sqlite3.Connection) -> list[PendingDelivery]:
+    rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_UNDELIVERED} WHERE wire")  # noqa: S608
     return [PendingDelivery(*row) for row in rows]
 
 
 def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:
-    return {one.sealed for one in waiting_for(db, [circle])}
+    return {delivery.sealed_id for delivery in pending_deliveries(db, [circle])}
 
 
-def waiting_audiences(db: sqlite3.Connection) -> list[str]:
-    rows = db.execute(f"SELECT DISTINCT audience FROM {_ROWS}")  # noqa: S608
-    return [audience or PUBLIC for (audience,) in rows]
+def pending_audiences(db: sqlite3.Connection) -> list[str]:
+    rows = db.execute(f"SELECT DISTINCT audience FROM {_UNDELIVERED}")  # noqa: S608
+    return [audience or PUBLIC_AUDIENCE for (audience,) in rows]
 
 
-def count_undelivered(db: sqlite3.Connection) -> list[Tally]:
-    is_text = f"kind NOT IN {('file', *_WITHOUT_HEAD)}"
+def count_undelivered(db: sqlite3.Connection) -> list[UndeliveredCounts]:
+    is_text = f"kind NOT IN {('file', *_HEADLESS_KINDS)}"
     is_blank = (
         f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND {IS_BLANK_FRONT})"  # noqa: S608
     )
@@ -161,22 +173,25 @@ def count_undelivered(db: sqlite3.Connection) -> list[Tally]:
         " sum(kind = 'file'), sum(kind = 'comment'),"
         " count(DISTINCT coalesce(item, id)) FILTER (WHERE kind IN ('retraction', 'drop')),"
         " count(DISTINCT time) FILTER (WHERE kind = 'departure')"
-        f" FROM {_ROWS} WHERE stage AND {_CURRENT} GROUP BY 1, 2"
+        f" FROM {_UNDELIVERED} WHERE stage AND {_IS_CURRENT} GROUP BY 1, 2"
     )
-    return [Tally(audience or PUBLIC, *rest) for audience, *rest in rows]
+    return [
+        UndeliveredCounts(audience or PUBLIC_AUDIENCE, *stage_and_counts)
+        for audience, *stage_and_counts in rows
+    ]
 
 
-def waiting_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Stage | None:
+def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> DeliveryStage | None:
     """Return the stage of one record without a receipt. It is MAILBOX only if all are there."""
     query = (
-        f"SELECT stage FROM {_ROWS} WHERE stage = ? AND {_CURRENT}"  # noqa: S608
+        f"SELECT stage FROM {_UNDELIVERED} WHERE stage = ? AND {_IS_CURRENT}"  # noqa: S608
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
     )
-    stages = (Stage.LOCAL, Stage.OWN_DEVICES, Stage.UNKNOWN, Stage.MAILBOX)
+    stages = (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES, DeliveryStage.UNKNOWN, DeliveryStage.MAILBOX)
     return next((stage for stage in stages if db.execute(query, (stage, *audiences)).fetchone()), None)
 
 
-def stages_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
+def delivery_stages(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
     """List (id, kind, audience, stage) of those versions and comments that wait."""
     query = "SELECT id, kind, audience, stage FROM record JOIN undelivered ON record = record.rowid"
     return [row for cid in ids for row in db.execute(f"{query} WHERE id = ? AND stage", (cid,))]
@@ -202,16 +217,16 @@ def linked_files(db: sqlite3.Connection, version: Cid) -> list[Cid]:
     return [cid for (cid,) in rows]
 
 
-def last_blocks(db: sqlite3.Connection, row: int, most: int) -> list[Cid]:
+def last_blocks(db: sqlite3.Connection, row: int, limit: int) -> list[Cid]:
     """List the blocks of a record's payload; of a long one those that a download gets last."""
     rows = db.execute(
         "SELECT cid FROM block_use JOIN block USING (cid) WHERE record = ? ORDER BY block.rowid DESC LIMIT ?",
-        (row, most),
+        (row, limit),
     ).fetchall()
     return [cid for (cid,) in rows or db.execute("SELECT cid FROM payload WHERE record = ?", (row,))]
 
 
-class Holding(NamedTuple):
+class ReceiptState(NamedTuple):
     """A sealed record that is here with its content. `stage` is None unless it waits for a receipt."""
 
     scope: bytes
@@ -219,12 +234,12 @@ class Holding(NamedTuple):
     stage: int | None
 
 
-def holding_of(db: sqlite3.Connection, sealed: Cid, author: bytes) -> Holding | None:
+def receipt_state_of(db: sqlite3.Connection, sealed_id: Cid, author: bytes) -> ReceiptState | None:
     row = db.execute(
-        f"SELECT sealed.scope, {_CURRENT}, stage FROM record AS sealed"  # noqa: S608
+        f"SELECT sealed.scope, {_IS_CURRENT}, stage FROM record AS sealed"  # noqa: S608
         " JOIN record ON record.rowid = sealed.inner LEFT JOIN payload ON payload.record = record.rowid"
         " LEFT JOIN undelivered ON undelivered.record = record.rowid"
         " WHERE sealed.id = ? AND sealed.author = ? AND complete IS NOT 0",
-        (sealed, author),
+        (sealed_id, author),
     ).fetchone()
-    return None if row is None else Holding(*row)
+    return None if row is None else ReceiptState(*row)

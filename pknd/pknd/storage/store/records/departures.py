@@ -9,18 +9,23 @@ from hashlib import sha256
 from pkn_protocol.records.departures import DeparturePart, listed_from
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record, Retraction
-from pknd.storage.store.records.admins import has_admin_right, note_admin
+from pknd.storage.store.records.admins import has_admin_right, put_admin
 from pknd.storage.store.records.drops import apply_drop
-from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld, note_reader, withheld_of
-from pknd.storage.store.records.ingest import take_effect
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, held_of_row
+from pknd.storage.store.records.former_members import (
+    DELETING_KINDS,
+    is_withheld,
+    set_reader_epochs,
+    withheld_records,
+)
+from pknd.storage.store.records.ingest import apply_withheld
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stored, stored_from_row
 from pknd.storage.store.records.remarks import refresh_remarks
 from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.records.versions import STATE_KINDS, refresh_item
 
 
 def digest_of(records: Iterable[Record]) -> bytes:
-    return sha256(b"".join(sorted(one.id for one in records))).digest()
+    return sha256(b"".join(sorted(record.id for record in records))).digest()
 
 
 def apply_departure(
@@ -31,32 +36,34 @@ def apply_departure(
     digest: bytes,
     *,
     complete: bool = False,
-    reader_after: Collection[bytes] | None = None,
+    earlier_epochs: Collection[bytes] | None = None,
 ) -> bool:
     """Note a former member or reader with their lists. Return whether refused records may come again.
 
     `complete`: no further list is expected.
-    `reader_after`: the person is a reader, and was none yet in these epochs.
+    `earlier_epochs`: the person is a reader, and was none yet in these epochs.
     """
-    _forget(db, circle, person)
+    _clear_departure(db, circle, person)
     since = 0 if complete else listed_from(parts)
     db.execute("INSERT INTO former_member VALUES (?, ?, ?, ?)", (person, circle, digest, since))
-    note_reader(db, circle, person, reader_after)
+    set_reader_epochs(db, circle, person, earlier_epochs)
     db.executemany(
         "INSERT OR IGNORE INTO listed_record VALUES (?, ?, ?)",
         [(person, cid, circle) for part in parts for cid in part.ids],
     )
-    _release(db, person)
-    if since is None and reader_after is None:
+    _release_withheld(db, person)
+    if since is None and earlier_epochs is None:
         return False
     # Until the departure is complete, a reader's earlier deletions stay done.
-    late = withhold_unlisted(db, circle, person, spared=(reader_after or ()) if since is None else ())
-    has_removed = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
-    return has_removed is not None or any(held.record.kind in DELETING_KINDS for held in late)
+    withheld = withhold_unlisted(
+        db, circle, person, spared_epochs=(earlier_epochs or ()) if since is None else ()
+    )
+    has_removed_device = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
+    return has_removed_device is not None or any(stored.record.kind in DELETING_KINDS for stored in withheld)
 
 
 def withhold_unlisted(
-    db: sqlite3.Connection, circle: str, person: AuthorId, spared: Collection[bytes] = ()
+    db: sqlite3.Connection, circle: str, person: AuthorId, spared_epochs: Collection[bytes] = ()
 ) -> list[StoredRecord]:
     """Withhold a person's records that no departure lists, but for some epochs, and return them."""
     rows = db.execute(
@@ -65,24 +72,30 @@ def withhold_unlisted(
         "  WHERE listed_record.author = ?1 AND circle = ?2 AND inner NOT NULL)",
         (person, circle),
     )
-    unlisted = map(held_of_row, rows.fetchall())
-    late = [held for held in unlisted if held.scope not in spared and is_withheld(db, held.record)]
-    for held in late:
-        _withhold(db, held)
-    return late
+    unlisted = map(stored_from_row, rows.fetchall())
+    withheld = [
+        stored for stored in unlisted if stored.scope not in spared_epochs and is_withheld(db, stored.record)
+    ]
+    for stored in withheld:
+        _withhold(db, stored)
+    return withheld
 
 
-def apply_return(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
+def reinstate_writer(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
     """Note that a former member or reader is a writer again."""
-    _forget(db, circle, person)
-    _release(db, person)
+    _clear_departure(db, circle, person)
+    _release_withheld(db, person)
 
 
 def apply_admin(
-    db: sqlite3.Connection, circle: str, person: AuthorId, lists: bytes | None, ids: set[Cid]
+    db: sqlite3.Connection,
+    circle: str,
+    person: AuthorId,
+    departure_digest: bytes | None,
+    listed_ids: set[Cid],
 ) -> bool:
     """Note a present or former admin, and let their records act. Tell whether a drop lacks the right now."""
-    note_admin(db, circle, person, lists, ids)
+    put_admin(db, circle, person, departure_digest, listed_ids)
     rows = db.execute(
         "SELECT kind, record.item, iif(kind = 'drop', block, NULL) FROM record"  # noqa: S608
         " WHERE author = ?1 AND audience = ?2 AND record.item <> id AND understood"
@@ -90,7 +103,7 @@ def apply_admin(
         " (SELECT 1 FROM item_state WHERE item_state.item = record.item AND owner = ?1))",
         (person, circle),
     ).fetchall()
-    drops = [decoded(block) for kind, _, block in rows if kind == "drop"]
+    drops = [decode_stored(block) for kind, _, block in rows if kind == "drop"]
     for drop in drops:
         apply_drop(db, drop)
     for item in {item for _, item, _ in rows}:
@@ -98,7 +111,7 @@ def apply_admin(
     return not all(has_admin_right(db, drop) for drop in drops)
 
 
-def with_admin_right(db: sqlite3.Connection, circle: str, person: AuthorId) -> set[Cid]:
+def ids_with_admin_right(db: sqlite3.Connection, circle: str, person: AuthorId) -> set[Cid]:
     """Find the ids of a person's sealed records that have admin right now."""
     rows = db.execute(
         "SELECT id FROM admin_record WHERE circle = ?1 AND author = ?2 UNION ALL SELECT outside.id FROM admin"
@@ -110,22 +123,22 @@ def with_admin_right(db: sqlite3.Connection, circle: str, person: AuthorId) -> s
     return {Cid(cid) for (cid,) in rows}
 
 
-def _forget(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
+def _clear_departure(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
     db.execute("DELETE FROM former_member WHERE author = ? AND circle = ?", (person, circle))
-    note_reader(db, circle, person, None)
+    set_reader_epochs(db, circle, person, None)
     db.execute("DELETE FROM listed_record WHERE author = ? AND circle = ?", (person, circle))
 
 
-def _release(db: sqlite3.Connection, person: AuthorId) -> None:
-    for held in withheld_of(db, person):
-        if not is_withheld(db, held.record):
-            take_effect(db, held)
+def _release_withheld(db: sqlite3.Connection, person: AuthorId) -> None:
+    for stored in withheld_records(db, person):
+        if not is_withheld(db, stored.record):
+            apply_withheld(db, stored)
 
 
-def _withhold(db: sqlite3.Connection, held: StoredRecord) -> None:
-    record = held.record
-    db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
-    db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))
+def _withhold(db: sqlite3.Connection, stored: StoredRecord) -> None:
+    record = stored.record
+    db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (stored.rowid,))
+    db.execute("DELETE FROM news WHERE record = ?", (stored.rowid,))
     if isinstance(record.body, Retraction):
         undo_retraction(db, record)
     elif record.kind in ABOUT_KINDS:

@@ -16,16 +16,23 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.rosters import name_in
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.kept import save_before_drop, save_signatures
-from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, StoredRecord, decoded, get, held_of_row
+from pknd.storage.store.records.hidden_comments import hidden_records
+from pknd.storage.store.records.kept_records import save_before_drop, save_signatures
+from pknd.storage.store.records.lookup import (
+    BY_KNOWN,
+    COLUMNS,
+    StoredRecord,
+    decode_stored,
+    get_record,
+    stored_from_row,
+)
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.recognised import parts_about
-from pknd.storage.store.records.remarks import REMARKS
+from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.removal import Removal, remove_records
-from pknd.storage.store.records.retract import note_erased
+from pknd.storage.store.records.retract import remember_erased_records
 from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import OWNER
 
@@ -33,7 +40,7 @@ from pknd.storage.store.settings import OWNER
 def drops_of(db: sqlite3.Connection, item: Cid, *, by_admins: bool = False) -> list[Drop]:
     """Read an item's drops that have effect, oldest first. `by_admins` keeps those with admin right."""
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY +time, +id"
-    records = (decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall())
+    records = (decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall())
     return [read_drop(record) for record in records if not by_admins or has_admin_right(db, record)]
 
 
@@ -45,43 +52,56 @@ def is_level_proven(db: sqlite3.Connection, state: ItemState) -> bool:
 
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     """Delete the records that a stored `drop` names, as far as it may."""
-    item, said = drop.item_id, read_drop(drop)
-    named = [held for cid in drop.replaces if (held := get(db, cid)) and _may_delete(db, drop, held.record)]
-    if said.ended and has_admin_right(db, drop):
-        named = list({held.rowid: held for held in (*named, *_ended_records(db, drop))}.values())
-    gone = {held.record.id: held for held in named if held.record.is_item}
-    rows = [held.rowid for held in named]
+    item, parsed = drop.item_id, read_drop(drop)
+    targets = [
+        stored
+        for cid in drop.replaces
+        if (stored := get_record(db, cid)) and _may_delete(db, drop, stored.record)
+    ]
+    if parsed.ended and has_admin_right(db, drop):
+        targets = list(
+            {stored.rowid: stored for stored in (*targets, *_records_deleted_by_end(db, drop))}.values()
+        )
+    deleted_versions = {stored.record.id: stored for stored in targets if stored.record.is_item}
+    rows = [stored.rowid for stored in targets]
     is_own = OWNER.get(db) == drop.author
     if has_admin_right(db, drop):
         rows += _later_remarks(db, drop)
-        if not is_own and any(held.record.author != drop.author for held in named):
+        if not is_own and any(stored.record.author != drop.author for stored in targets):
             db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (drop.id,))
     if rows:
         save_before_drop(db, drop, rows)
         save_signatures(db, drop, rows)
-    if is_own or (item in gone and gone[item].record.author == said.claimed_owner):
+    if is_own or (item in deleted_versions and deleted_versions[item].record.author == parsed.claimed_owner):
         db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
     if is_own:
-        rows += [one.rowid for cid in {*drop.replaces, *gone} for one in hidden_records(db, item, cid)]
-        note_erased(db, drop, rows)
-    if said.about is not None:
+        rows += [
+            hidden.rowid
+            for cid in {*drop.replaces, *deleted_versions}
+            for hidden in hidden_records(db, item, cid)
+        ]
+        remember_erased_records(db, drop, rows)
+    if parsed.about is not None:
         # Otherwise the file would come again as a new item.
         db.executemany(
             # The file's names include its title, which may be the very words that go.
             "UPDATE source SET record = ?, names = (SELECT nullif(json_group_array(value), '[]')"
             " FROM json_each(names) WHERE value IS NOT ?) WHERE item = ? AND record = ?",
-            [(said.about, getattr(one.record.body, "title", None), item, cid) for cid, one in gone.items()],
+            [
+                (parsed.about, getattr(version.record.body, "title", None), item, cid)
+                for cid, version in deleted_versions.items()
+            ],
         )
-    rows += _orphaned_parts(db, drop, gone)
+    rows += _collect_orphaned_parts(db, drop, deleted_versions)
     removal = remove_records(db, rows)
     if rows:
-        erasure_needed(db, may_wait=not is_own and name_in(drop.audience or "") is None)
-    if not gone:
+        schedule_erasure(db, may_wait=not is_own and name_in(drop.audience or "") is None)
+    if not deleted_versions:
         refresh_item(db, item)
     return removal
 
 
-def drop_against(db: sqlite3.Connection, record: Record) -> Cid | None:
+def find_forbidding_drop(db: sqlite3.Connection, record: Record) -> Cid | None:
     """Find the drop that forbids a version, a remark or hidden comments. A first version proves its owner."""
     if record.kind == HIDDEN:
         ids: tuple[Cid | None, ...] = (about_of(record),)
@@ -91,17 +111,25 @@ def drop_against(db: sqlite3.Connection, record: Record) -> Cid | None:
         f"SELECT block FROM {DROPS} AND old IN ({','.join('?' * len(ids))}) AND +item = ? ORDER BY id",  # noqa: S608
         (*ids, record.item_id),
     )
-    drops = [one for (block,) in rows.fetchall() if _may_delete(db, one := decoded(block), record)]
+    drops = [
+        candidate
+        for (block,) in rows.fetchall()
+        if _may_delete(db, candidate := decode_stored(block), record)
+    ]
     if not drops and record.audience is not None and is_deleted_by_end(record):
         endings = (drop.record for drop in drops_of(db, record.item_id) if drop.ended)
         drops = [drop for drop in endings if drop.audience == record.audience and has_admin_right(db, drop)]
     if (
         not drops
         and is_recognised_part(record)
-        and get(db, about := cast(Comment, record.body).about) is None
+        and get_record(db, about := cast(Comment, record.body).about) is None
     ):
         rows = db.execute(f"SELECT block FROM {DROPS} AND old = ? AND +item = ?", (about, record.item))  # noqa: S608
-        drops = [one for (block,) in rows.fetchall() if _ends_part(one := decoded(block), record)]
+        drops = [
+            candidate
+            for (block,) in rows.fetchall()
+            if _deletes_part(candidate := decode_stored(block), record)
+        ]
     for drop in drops:
         if record.item is None and read_drop(drop).claimed_owner == record.author:
             db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
@@ -118,30 +146,34 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
     return is_work and record.audience == drop.audience and has_admin_right(db, drop)
 
 
-def _ends_part(drop: Record, part: Record) -> bool:
+def _deletes_part(drop: Record, part: Record) -> bool:
     """Tell whether a drop of a version takes its recognised words along. A circle's are any writer's."""
     return drop.audience == part.audience and (
         drop.author == part.author or bool(name_in(part.audience or ""))
     )
 
 
-def _orphaned_parts(db: sqlite3.Connection, drop: Record, gone: Collection[Cid]) -> list[int]:
+def _collect_orphaned_parts(
+    db: sqlite3.Connection, drop: Record, deleted_versions: Collection[Cid]
+) -> list[int]:
     """Find the rows of the recognised words whose version goes with a drop, or has gone."""
-    absent = tuple(cid for cid in drop.replaces if cid in gone or get(db, cid) is None)
-    parts = {row: part for row, part in parts_about(db, drop.item_id, absent) if _ends_part(drop, part)}
+    absent = tuple(cid for cid in drop.replaces if cid in deleted_versions or get_record(db, cid) is None)
+    parts = {row: part for row, part in parts_about(db, drop.item_id, absent) if _deletes_part(drop, part)}
     # Nothing is left of an ended item in any release that knows of its end.
-    own = [] if read_drop(drop).ended else [one for one in parts.values() if one.author == OWNER.get(db)]
+    own_parts = (
+        [] if read_drop(drop).ended else [part for part in parts.values() if part.author == OWNER.get(db)]
+    )
     db.executemany(
         "INSERT OR IGNORE INTO dropped_part SELECT id, audience, scope FROM record WHERE id = ?",
-        [(one.id,) for one in own],
+        [(part.id,) for part in own_parts],
     )
     return list(parts)
 
 
-def _ended_records(db: sqlite3.Connection, drop: Record) -> list[StoredRecord]:
+def _records_deleted_by_end(db: sqlite3.Connection, drop: Record) -> list[StoredRecord]:
     query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND +audience = ? AND +kind <> ?"  # noqa: S608
-    found = map(held_of_row, db.execute(query, (drop.item_id, drop.audience, DROP)))
-    return [held for held in found if is_deleted_by_end(held.record)]
+    records = map(stored_from_row, db.execute(query, (drop.item_id, drop.audience, DROP)))
+    return [stored for stored in records if is_deleted_by_end(stored.record)]
 
 
 def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:
@@ -149,7 +181,7 @@ def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:
     rows = db.execute(
         "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"  # noqa: S608
         f" WHERE old IN ({','.join('?' * len(drop.replaces))}) AND +item = ? AND +audience = ?"
-        f" AND +{REMARKS}",
+        f" AND +{IS_REMARK}",
         (*drop.replaces, drop.item_id, drop.audience),
     )
     return [row for (row,) in rows]

@@ -28,7 +28,7 @@ STATUS_MARK = "!status"
 _RECORD_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
-class Fields(NamedTuple):
+class RecordFields(NamedTuple):
     """Columns of the table `record`."""
 
     signer: bytes
@@ -54,14 +54,14 @@ class Fields(NamedTuple):
     """The note that a comment brings to its last reader: no invitation, and none that is to be passed on."""
 
 
-FIELD_COLUMNS = ", ".join(Fields._fields)
-FIELD_MARKS = ", ".join("?" * len(Fields._fields))
+FIELD_COLUMNS = ", ".join(RecordFields._fields)
+FIELD_PLACEHOLDERS = ", ".join("?" * len(RecordFields._fields))
 
 
-def fields_of(record: Record) -> Fields:
+def fields_of(record: Record) -> RecordFields:
     body = record.body
     if isinstance(body, Item):
-        return Fields(
+        return RecordFields(
             record.by,
             url=body.url,
             source_hash=body.source,
@@ -78,7 +78,7 @@ def fields_of(record: Record) -> Fields:
             is_enclosure=is_enclosure(record),
         )
     if isinstance(body, Comment):
-        return Fields(
+        return RecordFields(
             record.by,
             subject=body.about,
             mark=body.mark if body.status is None else STATUS_MARK,
@@ -88,16 +88,16 @@ def fields_of(record: Record) -> Fields:
             brings=None if body.onward or body.introduces else body.encloses,
         )
     if record.kind == hidden.KIND:
-        return Fields(record.by, subject=hidden.about_of(record))
+        return RecordFields(record.by, subject=hidden.about_of(record))
     if record.kind == places.KIND:
-        return Fields(record.by, sets_trash=places.read_placement(record).trash is not None)
-    return Fields(record.by)
+        return RecordFields(record.by, sets_trash=places.read_placement(record).trash is not None)
+    return RecordFields(record.by)
 
 
 def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
     """Note the `NAMED_IDS` of records, each with its row."""
     if rows := [(row, named) for row, record in records for named in _named_ids(record)]:
-        insert_rows(db, "INSERT INTO named_id (record, named)", 2, rows, then="ON CONFLICT DO NOTHING")
+        insert_rows(db, "INSERT INTO named_id (record, named)", 2, rows, suffix="ON CONFLICT DO NOTHING")
 
 
 def _named_ids(record: Record) -> Iterable[bytes]:
@@ -116,6 +116,6 @@ def _named_ids(record: Record) -> Iterable[bytes]:
 
 
 def _linked_ids(text: str) -> Iterator[Cid]:
-    for found in _RECORD_ID.findall(text):
+    for encoded_id in _RECORD_ID.findall(text):
         with suppress(BadId):
-            yield parse_cid(found)
+            yield parse_cid(encoded_id)

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import ITS_COPY
+from pknd.storage.store.records.lookup import RECORD_COPY
 from pknd.storage.store.records.removal import Removal, remove_records
 
 
@@ -29,7 +29,7 @@ def floor_of(db: sqlite3.Connection, author: AuthorId) -> Floor | None:
     return None if row is None else Floor(row[0], Cid(row[1]))
 
 
-def floors(db: sqlite3.Connection) -> dict[AuthorId, Floor]:
+def all_floors(db: sqlite3.Connection) -> dict[AuthorId, Floor]:
     return {
         AuthorId(author): Floor(time, Cid(cid))
         for author, time, cid in db.execute("SELECT author, time, id FROM floor")
@@ -50,20 +50,20 @@ def without_floors(db: sqlite3.Connection, authors: Collection[AuthorId]) -> Ite
     db.executemany("REPLACE INTO floor (author, time, id) VALUES (?, ?, ?)", rows)
 
 
-def forget_below(db: sqlite3.Connection, author: AuthorId, floor: Floor) -> Removal:
+def raise_author_floor(db: sqlite3.Connection, author: AuthorId, floor: Floor) -> Removal:
     """Raise an author's floor and delete what lies below it; standing records, grants and copies stay.
 
     A floor that is not above the present one changes nothing.
     """
-    present = floor_of(db, author)
-    if present is not None and (floor.time, floor.id) <= (present.time, present.id):
+    current = floor_of(db, author)
+    if current is not None and (floor.time, floor.id) <= (current.time, current.id):
         return Removal()
     db.execute(
         "INSERT OR REPLACE INTO floor (author, time, id) VALUES (?, ?, ?)", (author, floor.time, floor.id)
     )
     rows = db.execute(
         "SELECT rowid FROM record WHERE wire AND author = ? AND period <> 0 AND kind <> 'grant'"  # noqa: S608
-        f" AND (time, id) < (?, ?) AND NOT EXISTS (SELECT 1 FROM {ITS_COPY} AND opened)",
+        f" AND (time, id) < (?, ?) AND NOT EXISTS (SELECT 1 FROM {RECORD_COPY} AND opened)",
         (author, floor.time, floor.id),
     ).fetchall()
     return remove_records(db, [rowid for (rowid,) in rows])

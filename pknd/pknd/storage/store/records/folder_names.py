@@ -11,7 +11,7 @@ _ABBREVIATIONS = re.compile(
     r"(adr|api|faq|kpi|nda|okr|pdf|rfc|sdk|sla|sop)s?"
     r"|ai|aws|ceo|ci|cli|crm|css|cto|eu|gdpr|hr|html|iso|pr|qa|seo|sql|sre|sso|ui|uk|usa|ux|vpn|q[1-4]"
 )
-_LEADING = ("it", "us")
+_LEADING_ABBREVIATIONS = ("it", "us")
 """Abbreviations only as the first word, unlike in "about-us"."""
 
 
@@ -19,11 +19,13 @@ def readable_name(name: str) -> str:
     """Spell a name in lower case as words. One with capitals, dots or other signs stays as it is."""
     if not (name.islower() and _SLUG.fullmatch(name)):
         return name
-    first, *others = map(_spelled, _SEPARATOR.split(name))
-    return " ".join((first.upper() if first in _LEADING else first[:1].title() + first[1:], *others))
+    first, *others = map(_capitalise_abbreviation, _SEPARATOR.split(name))
+    return " ".join(
+        (first.upper() if first in _LEADING_ABBREVIATIONS else first[:1].title() + first[1:], *others)
+    )
 
 
-def _spelled(word: str) -> str:
-    found = _ABBREVIATIONS.fullmatch(word)
-    capitals = len(found[1] or word) if found else 0
+def _capitalise_abbreviation(word: str) -> str:
+    match = _ABBREVIATIONS.fullmatch(word)
+    capitals = len(match[1] or word) if match else 0
     return word[:capitals].upper() + word[capitals:]

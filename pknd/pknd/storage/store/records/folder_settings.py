@@ -22,22 +22,22 @@ class FolderSetting(NamedTuple):
     """A folder's title and rank, each with the time of its record."""
 
     title: str = ""
-    titled: int = -1
+    title_time: int = -1
     rank: str | None = None
-    ranked: int = -1
+    rank_time: int = -1
 
 
 def add_folder_setting(db: sqlite3.Connection, row: int, record: Record) -> None:
     """Note a `place` record without an item."""
-    said, tree = read_placement(record), record.audience or ""
-    if said.folder not in (None, TOP) and (tree == OWN_TREE or name_in(tree) is not None):
+    placement, tree = read_placement(record), record.audience or ""
+    if placement.folder not in (None, TOP) and (tree == OWN_TREE or name_in(tree) is not None):
         db.execute(
             "INSERT OR IGNORE INTO folder_setting VALUES (?, ?, ?, ?, ?, ?)",
-            (row, tree, *split_path(said.folder or TOP), said.title, said.rank),
+            (row, tree, *split_path(placement.folder or TOP), placement.title, placement.rank),
         )
 
 
-def settings_in(
+def subfolder_settings(
     db: sqlite3.Connection, tree: str | None, parent: str, name: str | None = None
 ) -> dict[str, FolderSetting]:
     """Read the settings of a folder's subfolders by name, or only those of one name."""
@@ -49,17 +49,17 @@ def settings_in(
         " ORDER BY time, id",
         (tree, parent, name),
     )
-    found: dict[str, FolderSetting] = {}
-    for called, title, rank, time in rows:
-        one = found.get(called, FolderSetting())
-        one = one if title is None else one._replace(title=title, titled=time)
-        found[called] = one if rank is None else one._replace(rank=rank, ranked=time)
-    return found
+    settings: dict[str, FolderSetting] = {}
+    for folder_name, title, rank, time in rows:
+        setting = settings.get(folder_name, FolderSetting())
+        setting = setting if title is None else setting._replace(title=title, title_time=time)
+        settings[folder_name] = setting if rank is None else setting._replace(rank=rank, rank_time=time)
+    return settings
 
 
-def setting_of(db: sqlite3.Connection, tree: str | None, path: str) -> FolderSetting:
+def folder_setting_of(db: sqlite3.Connection, tree: str | None, path: str) -> FolderSetting:
     parent, name = split_path(path)
-    return settings_in(db, tree, parent, name).get(name, FolderSetting())
+    return subfolder_settings(db, tree, parent, name).get(name, FolderSetting())
 
 
 def split_path(path: str) -> tuple[str, str]:

@@ -10,11 +10,11 @@ from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.lookup import NO_HIDDEN_LEAD
 from pknd.storage.store.records.removal import remove_records
 
-MARK_BYTES = 100
+TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
-_KEPT_DEVICES = 32
+_MAX_KEPT_DEVICES = 32
 """Twice the devices that a person can have at a time."""
-_DEVICES = (
+_SELECT_DEVICES = (
     "SELECT record.rowid AS row, device FROM device JOIN record ON record.id = device.record"
     " WHERE device.author = ?1 ORDER BY row LIMIT ?2"
 )
@@ -23,20 +23,24 @@ _DEVICES = (
 def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's records, and count them."""
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
-    gone = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
+    deleted_count = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
     release_database_pages(db)
-    return gone
+    return deleted_count
 
 
 def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's standing records, except removals and what the list of people shows."""
-    kept = _removals(db, author) | {row for row, _ in db.execute(_DEVICES, (author, 1))}
+    kept_rows = _device_removal_rows(db, author) | {
+        row for row, _ in db.execute(_SELECT_DEVICES, (author, 1))
+    }
     rows = db.execute(
         "SELECT rowid, max(time) FROM record WHERE kind = 'profile' AND author = ?1"
         " UNION SELECT rowid, time FROM record WHERE author = ?1 AND period <> 0",
         (author,),
     )
-    return _forget(db, author, kept.union(row for row, _ in rows), marks=STRANGER_RECORDS)
+    return _delete_all_except(
+        db, author, kept_rows.union(row for row, _ in rows), max_tombstones=STRANGER_RECORDS
+    )
 
 
 def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -> int:
@@ -46,8 +50,8 @@ def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -
     """
     db.execute("DELETE FROM floor WHERE author = ?", (author,))
     if wholly:
-        return _forget(db, author, set(), marks=0)
-    return _forget(db, author, _removals(db, author), marks=STRANGER_RECORDS)
+        return _delete_all_except(db, author, set(), max_tombstones=0)
+    return _delete_all_except(db, author, _device_removal_rows(db, author), max_tombstones=STRANGER_RECORDS)
 
 
 def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: bool) -> int:
@@ -61,26 +65,28 @@ def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: b
         f" OR item IN (SELECT item FROM supplied) OR {NO_HIDDEN_LEAD} OR (kind = 'retraction' AND NOT ?))",
         (author, with_retractions),
     )
-    if not (kept := {row for (row,) in rows}):
+    if not (kept_rows := {row for (row,) in rows}):
         return forget_stranger(db, author, wholly=True)
     query = "SELECT rowid FROM record WHERE author = ? AND wire AND kind IN ('device', 'profile')"
-    kept.update(row for (row,) in db.execute(query, (author,)))
-    return _forget(db, author, kept | _removals(db, author), marks=STRANGER_RECORDS)
+    kept_rows.update(row for (row,) in db.execute(query, (author,)))
+    return _delete_all_except(
+        db, author, kept_rows | _device_removal_rows(db, author), max_tombstones=STRANGER_RECORDS
+    )
 
 
-def bytes_of_marks(db: sqlite3.Connection) -> dict[AuthorId, int]:
+def tombstone_bytes(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Measure the rows that each author's retractions have left."""
     rows = db.execute(
         "SELECT author, sum(1 + (SELECT count(*) FROM retracted_record AS deleted"
         " WHERE deleted.retraction = retracted.retraction)) FROM retracted GROUP BY author"
     )
-    return {author: count * MARK_BYTES for author, count in rows}
+    return {author: count * TOMBSTONE_BYTES for author, count in rows}
 
 
-def trim_marks(db: sqlite3.Connection, author: AuthorId, *, most: int = STRANGER_RECORDS) -> None:
+def trim_tombstones(db: sqlite3.Connection, author: AuthorId, *, limit: int = STRANGER_RECORDS) -> None:
     """Delete the ids of versions that an author retracted, and the marks of retractions that are not held.
 
-    Up to `most` marks stay, those of items that were once here.
+    Up to `limit` marks stay, those of items that were once here.
     """
     db.execute(
         "DELETE FROM retracted_record"
@@ -90,24 +96,26 @@ def trim_marks(db: sqlite3.Connection, author: AuthorId, *, most: int = STRANGER
     db.execute(
         "DELETE FROM retracted WHERE author = ?1 AND NOT EXISTS (SELECT 1 FROM record WHERE id = retraction)"
         " AND item NOT IN (SELECT item FROM retracted WHERE author = ?1 AND owner LIMIT ?2)",
-        (author, most),
+        (author, limit),
     )
 
 
-def _removals(db: sqlite3.Connection, author: AuthorId) -> set[int]:
+def _device_removal_rows(db: sqlite3.Connection, author: AuthorId) -> set[int]:
     """Find the rows that shut out removed devices: each one's record, and its smallest retraction."""
     rows = db.execute(
-        f"SELECT known.row, said.record, min(length(block)) FROM ({_DEVICES}) AS known"  # noqa: S608
+        f"SELECT known.row, said.record, min(length(block)) FROM ({_SELECT_DEVICES}) AS known"  # noqa: S608
         " JOIN device_retraction AS said ON said.author = ?1 AND said.device = known.device"
         " JOIN record ON record.rowid = said.record GROUP BY known.row",
-        (author, _KEPT_DEVICES),
+        (author, _MAX_KEPT_DEVICES),
     )
     return {row for device, removal, _ in rows for row in (device, removal)}
 
 
-def _forget(db: sqlite3.Connection, author: AuthorId, kept: set[int], *, marks: int) -> int:
+def _delete_all_except(
+    db: sqlite3.Connection, author: AuthorId, kept_rows: set[int], *, max_tombstones: int
+) -> int:
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire", (author,)).fetchall()
-    removal = remove_records(db, [row for (row,) in rows if row not in kept])
+    removal = remove_records(db, [row for (row,) in rows if row not in kept_rows])
     db.execute(
         "DELETE FROM device WHERE author = ? AND NOT EXISTS (SELECT 1 FROM record WHERE id = device.record)",
         (author,),
@@ -117,5 +125,5 @@ def _forget(db: sqlite3.Connection, author: AuthorId, kept: set[int], *, marks: 
         " AND circle NOT IN (SELECT circle FROM circle_change)",
         (author,),
     )
-    trim_marks(db, author, most=marks)
+    trim_tombstones(db, author, limit=max_tombstones)
     return removal.records

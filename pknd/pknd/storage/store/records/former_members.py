@@ -15,7 +15,7 @@ from pkn_protocol.records.model import ITEM_KINDS, Record, Sealed
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 from pknd.storage.store.settings import READER_TAGS
 
 DELETING_KINDS = ("retraction", "drop")
@@ -37,7 +37,7 @@ def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int 
     return None if row is None else int(row[0])
 
 
-def note_reader(
+def set_reader_epochs(
     db: sqlite3.Connection, circle: str, person: AuthorId, tags: Collection[bytes] | None
 ) -> None:
     """Store a reader's epochs from before the role, or with None that the person is no reader."""
@@ -47,31 +47,33 @@ def note_reader(
         READER_TAGS.of(circle, person).put(db, b"".join(tags))
 
 
-def is_noted_reader(db: sqlite3.Connection, circle: str, person: AuthorId) -> bool:
+def has_reader_role(db: sqlite3.Connection, circle: str, person: AuthorId) -> bool:
     return READER_TAGS.of(circle, person).exists(db)
 
 
 def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
     """Tell whether a record must have no effect. `sealed_in` is a record around it that is not stored yet."""
-    deletes = record.kind in DELETING_KINDS
-    left = db.execute("SELECT circle, listed_from FROM former_member WHERE author = ?", (record.author,))
-    for circle, listed_from in left.fetchall():
-        earlier = READER_TAGS.of(circle, record.author).get(db)
-        if earlier is not None and not takes_writer(db, record):
+    is_deletion = record.kind in DELETING_KINDS
+    departures = db.execute(
+        "SELECT circle, listed_from FROM former_member WHERE author = ?", (record.author,)
+    )
+    for circle, listed_from in departures.fetchall():
+        earlier_epochs = READER_TAGS.of(circle, record.author).get(db)
+        if earlier_epochs is not None and not needs_writer_role(db, record):
             continue
         if record.audience == circle:
-            if earlier is not None and listed_from is None:
-                must_be_listed = deletes or not _is_sealed_under(db, record, sealed_in, earlier)
+            if earlier_epochs is not None and listed_from is None:
+                must_be_listed = is_deletion or not _is_sealed_under(db, record, sealed_in, earlier_epochs)
             else:
-                must_be_listed = deletes or (listed_from is not None and record.time >= listed_from)
+                must_be_listed = is_deletion or (listed_from is not None and record.time >= listed_from)
             if must_be_listed and not _is_listed(db, record, circle, sealed_in):
                 return True
-        elif deletes and _is_in(db, record.item, circle):
+        elif is_deletion and _is_in_circle(db, record.item, circle):
             return True
     return False
 
 
-def takes_writer(db: sqlite3.Connection, record: Record) -> bool:
+def needs_writer_role(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a reader may not write a record. A retraction of something unknown may be of an item."""
     if record.kind != "retraction":
         return record.kind in WRITING_KINDS or is_recognised_part(record)
@@ -81,17 +83,17 @@ def takes_writer(db: sqlite3.Connection, record: Record) -> bool:
         (record.item,),
     )
     is_remark = any(kind in ABOUT_OR_RELAYED_KINDS and author == record.author for kind, author in rows)
-    return not is_remark or is_held_item(db, record.item)
+    return not is_remark or is_stored_item(db, record.item)
 
 
-def is_held_item(db: sqlite3.Connection, item: Cid | None) -> bool:
+def is_stored_item(db: sqlite3.Connection, item: Cid | None) -> bool:
     rows = db.execute("SELECT DISTINCT kind FROM record WHERE item = ?", (item,))
     return any(kind in ITEM_KINDS for (kind,) in rows)
 
 
 def waiting_retraction(db: sqlite3.Connection, remark: Record) -> Cid | None:
     """Find a reader's retraction of a remark, which was withheld because it arrived before the remark."""
-    if remark.audience is None or not is_noted_reader(db, remark.audience, remark.author):
+    if remark.audience is None or not has_reader_role(db, remark.audience, remark.author):
         return None
     ids = (remark.id, *remark.replaces)
     row = db.execute(
@@ -102,14 +104,14 @@ def waiting_retraction(db: sqlite3.Connection, remark: Record) -> Cid | None:
     return None if row[0] is None else Cid(row[0])
 
 
-def withheld_of(db: sqlite3.Connection, author: AuthorId) -> list[StoredRecord]:
+def withheld_records(db: sqlite3.Connection, author: AuthorId) -> list[StoredRecord]:
     """List the records of a person that are withheld now, oldest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_without_effect"  # noqa: S608
         " WHERE author = ? AND NOT understood ORDER BY time",
         (author,),
     )
-    return [held for held in map(held_of_row, rows) if held.record.understood]
+    return [stored for stored in map(stored_from_row, rows) if stored.record.understood]
 
 
 def _is_sealed_under(db: sqlite3.Connection, record: Record, sealed_in: Record | None, tags: bytes) -> bool:
@@ -117,7 +119,7 @@ def _is_sealed_under(db: sqlite3.Connection, record: Record, sealed_in: Record |
         scopes = {sealed_in.body.tag}
     else:
         scopes = {scope for (scope,) in db.execute("SELECT scope FROM record WHERE id = ?", (record.id,))}
-    return any(tags[at : at + TAG_BYTES] in scopes for at in range(0, len(tags), TAG_BYTES))
+    return any(tags[offset : offset + TAG_BYTES] in scopes for offset in range(0, len(tags), TAG_BYTES))
 
 
 def _is_listed(db: sqlite3.Connection, record: Record, circle: str, sealed_in: Record | None) -> bool:
@@ -129,6 +131,6 @@ def _is_listed(db: sqlite3.Connection, record: Record, circle: str, sealed_in: R
     return row.fetchone() is not None
 
 
-def _is_in(db: sqlite3.Connection, item: Cid | None, circle: str) -> bool:
+def _is_in_circle(db: sqlite3.Connection, item: Cid | None, circle: str) -> bool:
     row = db.execute("SELECT 1 FROM record WHERE (item = ?1 OR id = ?1) AND audience = ?2", (item, circle))
     return row.fetchone() is not None

@@ -31,16 +31,22 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.text.sketch import Sketch
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.news.arrivals import queue_arrivals
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
-from pknd.storage.store.records.insertion import Row, index_versions, insert_records, next_rowid
-from pknd.storage.store.records.lookup import StoredRecord, decoded
+from pknd.storage.store.records.insertion import NewRow, index_versions, insert_records, next_rowid
+from pknd.storage.store.records.lookup import StoredRecord, decode_stored
 from pknd.storage.store.records.lost_audience_changes import is_lost_audience_change
-from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
-from pknd.storage.store.records.relayed import opened
+from pknd.storage.store.records.refusals import (
+    IngestOutcome,
+    IngestStatus,
+    RefusalCache,
+    refusal_if_retracted,
+    refusal_of,
+)
+from pknd.storage.store.records.relayed import open_relay_cached
 from pknd.storage.store.records.remarks import add_remark
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.removed_devices import is_void
@@ -50,10 +56,10 @@ from pknd.storage.store.records.versions import (
     PUBLIC_SCOPE,
     add_placement,
     refresh_item,
-    refresh_stale,
+    refresh_stale_items,
 )
 from pknd.storage.store.records.void_records import apply_device_retraction
-from pknd.storage.store.sources.web_pages import note_page_part
+from pknd.storage.store.sources.web_pages import on_page_part_stored
 
 
 def ingest(
@@ -63,73 +69,75 @@ def ingest(
     now: int,
     inner: Record | None = None,
     near: Collection[AuthorId] = (),
-) -> Outcome:
+) -> IngestOutcome:
     """Store a verified record. `now` is in ms since 1970.
 
     `inner` is a sealed record's content. If the key arrives later, pass the record again with `inner`. `near`
     adds to the authors from `set_near`.
     """
-    outcome = ingest_unrefreshed(db, record, now, inner, near, None)
-    refresh_stale(db, near)
+    outcome = ingest_without_refresh(db, record, now, inner, near, None)
+    refresh_stale_items(db, near)
     return outcome
 
 
-def ingest_unrefreshed(
+def ingest_without_refresh(
     db: sqlite3.Connection,
     record: Record,
     now: int,
     inner: Record | None,
     near: Collection[AuthorId],
     text: Sketch | None,
-) -> Outcome:
+) -> IngestOutcome:
     """Like `ingest`, but a later version may leave its item stale."""
     if not record.understood:
         # An unknown critical field may restrict opening it.
         inner = None
-    known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
-    if known is not None and (inner is None or known[1] is not None):
-        return Outcome(Status.KNOWN, known[1] or known[0])
+    existing = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
+    if existing is not None and (inner is None or existing[1] is not None):
+        return IngestOutcome(IngestStatus.KNOWN, existing[1] or existing[0])
     if inner is not None and (is_withheld(db, inner, record) or is_lost_audience_change(db, inner)):
         inner = replace(inner, understood=False)
     elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_audience_change(db, record)):
         record = replace(record, understood=False)
-    refusal = refusal_of(record, inner, now, Facts(db)) or retracted(db, record, inner)
+    refusal = refusal_of(record, inner, now, RefusalCache(db)) or refusal_if_retracted(db, record, inner)
     if refusal is not None:
-        if known is not None and refusal.status is Status.RETRACTED:
+        if existing is not None and refusal.status is IngestStatus.RETRACTED:
             # The newly opened record was retracted, so delete it as other peers have.
-            remove_records(db, [known[0]])
-            erasure_needed(db)
+            remove_records(db, [existing[0]])
+            schedule_erasure(db)
         return refusal
-    if known is not None:
-        outer = Row(known[0], record, known[2], now)
+    if existing is not None:
+        outer = NewRow(existing[0], record, existing[2], now)
     else:
         outer = _insert(db, record, scope_of(record), now, text, wire=True)
-    return _apply(db, outer, near) if inner is None else _take_inner(db, inner, outer, near, text)
+    return _apply_effects(db, outer, near) if inner is None else _store_inner(db, inner, outer, near, text)
 
 
-def take_effect(db: sqlite3.Connection, held: StoredRecord) -> None:
+def apply_withheld(db: sqlite3.Connection, stored: StoredRecord) -> None:
     """Let a record that was withheld do what it says, unless it was deleted meanwhile."""
-    if not db.execute("UPDATE record SET understood = 1 WHERE id = ?", (held.record.id,)).rowcount:
+    if not db.execute("UPDATE record SET understood = 1 WHERE id = ?", (stored.record.id,)).rowcount:
         return
-    if held.record.is_item:
-        note_arrivals(db, [held.rowid])
-        refresh_item(db, held.record.item_id)
+    if stored.record.is_item:
+        queue_arrivals(db, [stored.rowid])
+        refresh_item(db, stored.record.item_id)
     else:
-        _apply(db, Row(held.rowid, held.record, held.scope, held.received), ())
+        _apply_effects(db, NewRow(stored.rowid, stored.record, stored.scope, stored.received), ())
 
 
-def _take_inner(
+def _store_inner(
     db: sqlite3.Connection,
     inner: Record,
-    outer: Row,
+    outer: NewRow,
     near: Collection[AuthorId],
     text: Sketch | None = None,
-) -> Outcome:
+) -> IngestOutcome:
     """Give the record inside another one a row of its own."""
-    held = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
-    row = None if held else _insert(db, inner, outer.scope, outer.received, text, wire=False)
-    db.execute("UPDATE record SET inner = ? WHERE rowid = ?", (row.rowid if row else held[0], outer.rowid))
-    return _apply(db, row, near) if row else Outcome(Status.ADDED, held[0])
+    existing = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
+    row = None if existing else _insert(db, inner, outer.scope, outer.received, text, wire=False)
+    db.execute(
+        "UPDATE record SET inner = ? WHERE rowid = ?", (row.rowid if row else existing[0], outer.rowid)
+    )
+    return _apply_effects(db, row, near) if row else IngestOutcome(IngestStatus.ADDED, existing[0])
 
 
 def scope_of(record: Record) -> bytes:
@@ -138,24 +146,26 @@ def scope_of(record: Record) -> bytes:
 
 def _insert(
     db: sqlite3.Connection, record: Record, scope: bytes, now: int, text: Sketch | None, *, wire: bool
-) -> Row:
+) -> NewRow:
     # Most items are new, so skip the queries of `refresh_item`.
-    head = record.is_item and record.item is None and record.understood and not _is_known(db, record.id)
-    row = Row(next_rowid(db), record, scope, now, wire, head, text=text)
+    is_head = (
+        record.is_item and record.item is None and record.understood and not _is_item_known(db, record.id)
+    )
+    row = NewRow(next_rowid(db), record, scope, now, wire, is_head, text=text)
     insert_records(db, [row])
     return row
 
 
-def _is_known(db: sqlite3.Connection, item: Cid) -> bool:
+def _is_item_known(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute("SELECT 1 FROM record WHERE item = ? LIMIT 1", (item,)).fetchone() is not None
 
 
-def _apply(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> Outcome:
+def _apply_effects(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> IngestOutcome:
     record, body, rowid = row.record, row.record.body, row.rowid
     if not record.understood and not isinstance(body, Item):
         # An unknown critical field may limit a record's effect, so it gets none. Such an item stays hidden,
         # but its payload is fetched after an upgrade.
-        return Outcome(Status.ADDED, rowid)
+        return IngestOutcome(IngestStatus.ADDED, rowid)
     if isinstance(body, Device):
         # The earliest record is passed on, since releases up to 0.6 refuse one from the future.
         db.execute(
@@ -165,50 +175,56 @@ def _apply(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> Outc
         )
     elif isinstance(body, DeviceRetraction) and record.audience is None:
         removal = apply_device_retraction(db, rowid, record, body.device)
-        return Outcome(Status.ADDED, rowid, removed=removal.records)
+        return IngestOutcome(IngestStatus.ADDED, rowid, removed_count=removal.records)
     elif isinstance(body, Retraction) and record.item is not None:
         removal = apply_retraction(db, record, record.item)
-        return Outcome(Status.ADDED, rowid, removed=removal.records)
+        return IngestOutcome(IngestStatus.ADDED, rowid, removed_count=removal.records)
     elif isinstance(body, Item):
         index_versions(db, [row], near)
         if record.item is None:
-            take_waiting(db, record.id, now=row.received, near=near)
+            store_waiting_remarks(db, record.id, now=row.received, near=near)
     elif record.kind == DROP:
         apply_drop(db, record)
-        take_waiting(db, record.item_id, now=row.received, near=near)
+        store_waiting_remarks(db, record.item_id, now=row.received, near=near)
     elif record.kind == PLACE and record.item is not None:
         add_placement(db, record, near)
     elif record.kind == PLACE:
         add_folder_setting(db, rowid, record)
     elif record.kind == HIDDEN:
-        note_page_part(db, record)
+        on_page_part_stored(db, record)
     elif record.kind == RELAYED:
-        _take_relayed(db, row, near)
+        _store_relayed(db, row, near)
     elif record.kind in ABOUT_KINDS:
         add_remark(db, rowid, record)
         if isinstance(body, Comment | Rating | Share) and not is_recognised_part(record):
-            note_arrivals(db, [rowid])
+            queue_arrivals(db, [rowid])
     else:
         db.execute("UPDATE record SET shown = 1 WHERE rowid = ?", (rowid,))
-    return Outcome(Status.ADDED, rowid)
+    return IngestOutcome(IngestStatus.ADDED, rowid)
 
 
-def _take_relayed(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> None:
+def _store_relayed(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> None:
     """Store a relayed remark, if the item's owner relayed it."""
     record = row.record
-    relayed = opened(record.block) if owner_of(db, record.item_id) == record.author else None
-    if relayed is not None and not is_void(db, relayed.remark) and retracted(db, relayed.remark) is None:
-        _take_inner(db, relayed.remark, row, near)
+    relayed = open_relay_cached(record.block) if owner_of(db, record.item_id) == record.author else None
+    if (
+        relayed is not None
+        and not is_void(db, relayed.remark)
+        and refusal_if_retracted(db, relayed.remark) is None
+    ):
+        _store_inner(db, relayed.remark, row, near)
 
 
-def take_waiting(db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()) -> None:
+def store_waiting_remarks(
+    db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()
+) -> None:
     """Store relayed remarks that arrived before their item was held or readable."""
     waiting = db.execute(
         "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL AND understood",
         (item, RELAYED),
     ).fetchall()
     for rowid, scope, block in waiting:
-        _take_relayed(db, Row(rowid, decoded(block), scope, now), near)
+        _store_relayed(db, NewRow(rowid, decode_stored(block), scope, now), near)
 
 
-__all__ = ["Outcome", "Status", "ingest", "scope_of", "take_effect", "take_waiting"]
+__all__ = ["IngestOutcome", "IngestStatus", "apply_withheld", "ingest", "scope_of", "store_waiting_remarks"]

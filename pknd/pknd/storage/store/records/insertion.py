@@ -13,10 +13,15 @@ from pkn_protocol.records.model import Payload, Record
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
-from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.news.arrivals import queue_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.deliveries import DELETIONS, note_copies, note_public_deletion, note_written
-from pknd.storage.store.records.fields import FIELD_COLUMNS, Fields, fields_of, index_named_ids
+from pknd.storage.store.records.deliveries import (
+    DELETION_KINDS,
+    record_copies_receipt,
+    track_new_records,
+    track_public_deletion,
+)
+from pknd.storage.store.records.fields import FIELD_COLUMNS, RecordFields, fields_of, index_named_ids
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.places import put_new_items
@@ -24,18 +29,18 @@ from pknd.storage.store.records.sums import PeriodRow, add_to_sum
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, add_version, refresh_item
 from pknd.storage.store.rows import insert_rows, select_in
 from pknd.storage.store.sources.shared_feeds import (
-    take_entry,
+    adopt_feed_entry,
 )
 
-_RECORD = (
+_INSERT_RECORD = (
     "INSERT INTO record (rowid, id, author, time, kind, scope, period, wire, inner, item, audience, expires,"
     f" received, understood, head, shown, block, {FIELD_COLUMNS})"
 )
-_RECORD_WIDTH = 17 + len(Fields._fields)
+_RECORD_COLUMN_COUNT = 17 + len(RecordFields._fields)
 
 
 @value_class
-class Row:
+class NewRow:
     """A record with its place in the table. `head` marks an item's only version."""
 
     rowid: int
@@ -53,87 +58,115 @@ def next_rowid(db: sqlite3.Connection) -> int:
     return int(db.execute("SELECT coalesce(max(rowid), 0) + 1 FROM record").fetchone()[0])
 
 
-def insert_records(db: sqlite3.Connection, rows: Sequence[Row]) -> None:
+def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
     """Add what a record of any kind needs."""
-    values, sums = [], defaultdict[tuple[bytes, AuthorId, int], list[Record]](list)
+    values, records_by_period = [], defaultdict[tuple[bytes, AuthorId, int], list[Record]](list)
     for row in rows:
         record, period = row.record, record_period(row.record)
         item = record.item_id if record.is_item else record.item
-        signed = (row.rowid, record.id, record.author, record.time, record.kind)
-        placed = (row.scope, period, row.wire, row.inner, item, record.audience, record.expires, row.received)
+        record_columns = (row.rowid, record.id, record.author, record.time, record.kind)
+        storage_columns = (
+            row.scope,
+            period,
+            row.wire,
+            row.inner,
+            item,
+            record.audience,
+            record.expires,
+            row.received,
+        )
         values.append(
-            (*signed, *placed, record.understood, row.head, row.head, record.block, *fields_of(record))
+            (
+                *record_columns,
+                *storage_columns,
+                record.understood,
+                row.head,
+                row.head,
+                record.block,
+                *fields_of(record),
+            )
         )
         if row.wire:
-            sums[row.scope, record.author, period].append(record)
-    insert_rows(db, _RECORD, _RECORD_WIDTH, values)
+            records_by_period[row.scope, record.author, period].append(record)
+    insert_rows(db, _INSERT_RECORD, _RECORD_COLUMN_COUNT, values)
     index_named_ids(db, [(row.rowid, row.record) for row in rows if row.inner is None])
     replaced = [(old, row.rowid) for row in rows for old in row.record.replaces]
     insert_rows(db, "INSERT OR IGNORE INTO replaced (old, record)", 2, replaced)
-    for key, records in sums.items():
-        add_to_sum(db, PeriodRow(*key), [one.id for one in records], sum(len(one.block) for one in records))
+    for key, records in records_by_period.items():
+        add_to_sum(
+            db,
+            PeriodRow(*key),
+            [record.id for record in records],
+            sum(len(record.block) for record in records),
+        )
     for row in rows:
-        if row.wire and row.record.kind in DELETIONS:
-            note_public_deletion(db, row.rowid, row.record)
-    if opened := [(row.rowid, row.record) for row in rows if not row.wire]:
-        note_written(db, opened)
-        for _, record in opened:
-            note_copies(db, record)
+        if row.wire and row.record.kind in DELETION_KINDS:
+            track_public_deletion(db, row.rowid, row.record)
+    if inner_records := [(row.rowid, row.record) for row in rows if not row.wire]:
+        track_new_records(db, inner_records)
+        for _, record in inner_records:
+            record_copies_receipt(db, record)
 
 
-def index_versions(db: sqlite3.Connection, rows: Sequence[Row], near: Collection[AuthorId]) -> None:
+def index_versions(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collection[AuthorId]) -> None:
     """Add what a version needs beyond `insert_records`, and advance the state of its item."""
     items = [(row.rowid, body_of(row.record)) for row in rows]
-    note_arrivals(db, [row.rowid for row in rows])
+    queue_arrivals(db, [row.rowid for row in rows])
     index_links(db, items)
     index_names(db, items)
     _add_payloads(
         db, [(row, item.payload) for row, (_, item) in zip(rows, items, strict=True) if item.payload]
     )
-    if new := [row for row in rows if row.head]:
-        put_new_items(db, [(row.rowid, row.record, body_of(row.record)) for row in new])
+    if new_heads := [row for row in rows if row.head]:
+        put_new_items(db, [(row.rowid, row.record, body_of(row.record)) for row in new_heads])
         add_documents(
-            db, [NewDocument(row.rowid, row.record, row.scope == PUBLIC_SCOPE, row.text) for row in new]
+            db, [NewDocument(row.rowid, row.record, row.scope == PUBLIC_SCOPE, row.text) for row in new_heads]
         )
     for row in rows:
         if not row.complete:
-            take_entry(db, row.record)
+            adopt_feed_entry(db, row.record)
         if row.record.item is not None:
             add_version(db, row.record.id, near, row.text)
         elif not row.head:
-            refresh_item(db, row.record.id, near, texts={} if row.text is None else {row.rowid: row.text})
+            refresh_item(
+                db, row.record.id, near, stems_by_row={} if row.text is None else {row.rowid: row.text}
+            )
     index_audience_changes(db, items)
     tags = [(tag.casefold(), rowid) for rowid, item in items for tag in item.tags]
-    insert_rows(db, "INSERT INTO tag (tag, record)", 2, tags, then="ON CONFLICT DO NOTHING")
+    insert_rows(db, "INSERT INTO tag (tag, record)", 2, tags, suffix="ON CONFLICT DO NOTHING")
 
 
-def _add_payloads(db: sqlite3.Connection, payloads: Sequence[tuple[Row, Payload]]) -> None:
+def _add_payloads(db: sqlite3.Connection, payloads: Sequence[tuple[NewRow, Payload]]) -> None:
     cids = sorted({payload.cid for _, payload in payloads})
-    held = {cid for (cid,) in select_in(db, "SELECT DISTINCT cid FROM payload WHERE cid IN", cids)}
-    new: list[tuple[int, Cid, int, bool]] = []
-    twins = new.copy()
+    known_cids = {cid for (cid,) in select_in(db, "SELECT DISTINCT cid FROM payload WHERE cid IN", cids)}
+    new_payloads: list[tuple[int, Cid, int, bool]] = []
+    duplicates = new_payloads.copy()
     for row, payload in payloads:
-        (twins if payload.cid in held else new).append((row.rowid, payload.cid, payload.size, row.complete))
-        held.add(payload.cid)
-    insert_rows(db, "INSERT INTO payload (record, cid, size, complete)", 4, new)
-    for twin in twins:
-        _add_twin(db, *twin)
+        (duplicates if payload.cid in known_cids else new_payloads).append(
+            (row.rowid, payload.cid, payload.size, row.complete)
+        )
+        known_cids.add(payload.cid)
+    insert_rows(db, "INSERT INTO payload (record, cid, size, complete)", 4, new_payloads)
+    for duplicate in duplicates:
+        _add_duplicate_payload(db, *duplicate)
 
 
-def _add_twin(db: sqlite3.Connection, rowid: int, cid: Cid, size: int, is_complete: bool) -> None:
+def _add_duplicate_payload(
+    db: sqlite3.Connection, rowid: int, cid: Cid, size: int, is_complete: bool
+) -> None:
     """Note a record's payload, which is complete if another record has it."""
     # The size must match too, or a false size could make a broken payload complete.
-    twin = db.execute(
+    existing = db.execute(
         "SELECT record, complete FROM payload WHERE cid = ? AND size = ? ORDER BY complete DESC LIMIT 1",
         (cid, size),
     ).fetchone()
     db.execute(
         "INSERT INTO payload (record, cid, size, complete) VALUES (?, ?, ?, ?)",
-        (rowid, cid, size, is_complete or (twin is not None and twin[1])),
+        (rowid, cid, size, is_complete or (existing is not None and existing[1])),
     )
-    if twin is not None:
+    if existing is not None:
         # Share the blocks, so that readers of the new version may fetch them.
         db.execute(
             "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use WHERE record = ?",
-            (rowid, twin[0]),
+            (rowid, existing[0]),
         )

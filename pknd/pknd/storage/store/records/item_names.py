@@ -19,13 +19,13 @@ from pknd.storage.store.records.lookup import (
     NO_FEED_ENTRY,
     VISIBLE,
     StoredRecord,
-    held_of_row,
+    stored_from_row,
 )
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import OWNER_SQL
 
-NAMED = "item_name CROSS JOIN record ON record.rowid = item_name.record"
-PRESENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
+NAMED_RECORDS = "item_name CROSS JOIN record ON record.rowid = item_name.record"
+CURRENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
 """SQL for the folder of a record's item, as its user spelled it. A move writes no version."""
 MAX_NAMESAKES = 2000
 """Versions of one name that are compared. Each folder may have its README."""
@@ -34,7 +34,7 @@ _IN_TRASH = (
     f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
     f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL})))"
 )
-_PATH = (
+_FULL_PATH = (
     "coalesce(iif(state NOT NULL AND filed, folder_key(item_state.folder), item_name.folder), '')"
     " || item_name.name"
 )
@@ -49,23 +49,23 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
         names = {name_key(item.title): False, name_key(item.name or ""): True}
         rows += [(name, row, is_file, folder) for name, is_file in names.items() if name]
         rows += [(name, row, False, folder) for name in split_former_names(item.formerly)]
-    insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
+    insert_rows(db, "INSERT INTO item_name", 4, rows, suffix="ON CONFLICT DO NOTHING")
 
 
-def files_beside(db: sqlite3.Connection, item: Cid, beginning: str) -> list[StoredRecord]:
-    """List the current files in an item's folder that have its readers, by the `beginning` of a `name_key`.
+def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str) -> list[StoredRecord]:
+    """List the current files in an item's folder that have its readers, by the `prefix` of a `name_key`.
 
     Outside a circle the folder is the owner's, so nobody can put a file beside another person's.
     """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state AS own CROSS JOIN record AS lead ON lead.rowid = own.record"  # noqa: S608
-        f" CROSS JOIN {NAMED} CROSS JOIN item_state AS other ON other.record = record.rowid"
+        f" CROSS JOIN {NAMED_RECORDS} CROSS JOIN item_state AS other ON other.record = record.rowid"
         " WHERE own.item = ? AND own.live AND item_name.name > ?2 AND item_name.name < ?2 || char(1114111)"
         f" AND is_file AND {VISIBLE} AND other.live AND other.folder = own.folder"
         " AND record.audience IS lead.audience AND (own.circle NOT NULL OR other.owner = own.owner) LIMIT ?3",
-        (item, beginning, MAX_NAMESAKES),
+        (item, prefix, MAX_NAMESAKES),
     )
-    return [held_of_row(row) for row in rows]
+    return [stored_from_row(row) for row in rows]
 
 
 def folder_key(path: str | None) -> str:
@@ -73,41 +73,50 @@ def folder_key(path: str | None) -> str:
     return name_key((path or "").rstrip("/") + "/")
 
 
-def titled(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
+def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
     """List known people's items that have a title now. Letter case counts only to tell them apart."""
-    wanted = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+    condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM {NAMED} WHERE name = ? AND {wanted}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND {condition}"  # noqa: S608
         " ORDER BY time, id LIMIT ?",
         (name_key(title), MAX_NAMESAKES),
     )
-    found = [
-        (one, one.record.body.title) for one in map(held_of_row, rows) if isinstance(one.record.body, Item)
+    candidates = [
+        (stored, stored.record.body.title)
+        for stored in map(stored_from_row, rows)
+        if isinstance(stored.record.body, Item)
     ]
     composed = normalize("NFC", title)
-    same = [held for held, has in found if normalize("NFC", has) == composed] or [
-        held for held, has in found if normalize("NFC", has).casefold() == composed.casefold()
+    matches = [
+        stored for stored, stored_title in candidates if normalize("NFC", stored_title) == composed
+    ] or [
+        stored
+        for stored, stored_title in candidates
+        if normalize("NFC", stored_title).casefold() == composed.casefold()
     ]
-    return list({one.record.item_id: one for one in same}.values())
+    return list({stored.record.item_id: stored for stored in matches}.values())
 
 
-def titles_beginning(db: sqlite3.Connection, beginning: str, *, trashed: bool, limit: int) -> list[str]:
-    """List the present titles that `titled` finds and that begin with a text, in any letter case."""
-    wanted = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, limit: int) -> list[str]:
+    """List the present titles that `items_with_title` finds and that begin with a text, in any letter
+    case.
+    """
+    condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM {NAMED} WHERE name >= ?1 AND name < ?1 || char(1114111) AND {wanted}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "
+        f"AND {condition}"  # noqa: S608
         " ORDER BY name LIMIT ?2",
-        (name_key(beginning), MAX_NAMESAKES),
+        (name_key(prefix), MAX_NAMESAKES),
     )
-    records = [stored.record for stored in map(held_of_row, rows)]
+    records = [stored.record for stored in map(stored_from_row, rows)]
     titles = [
         record.body.title for record in records if isinstance(record.body, Item) and not is_enclosure(record)
     ]
-    fitting = [title for title in titles if title.casefold().startswith(beginning.casefold())]
-    return list(dict.fromkeys(fitting))[:limit]
+    matching = [title for title in titles if title.casefold().startswith(prefix.casefold())]
+    return list(dict.fromkeys(matching))[:limit]
 
 
-def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) -> list[StoredRecord]:
+def search_item_names(db: sqlite3.Connection, typed: str, audience: str, *, limit: int) -> list[StoredRecord]:
     """List items whose folder and name contain all typed words: those for `audience` first.
 
     For a circle, the items of other circles are left out.
@@ -118,13 +127,13 @@ def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) 
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name"  # noqa: S608
         " LEFT JOIN item_state USING (record) WHERE typeof(item_name.name) = 'text'"
-        + "".join(f" AND instr({_PATH}, ?{at})" for at in range(4, len(words) + 4))
+        + "".join(f" AND instr({_FULL_PATH}, ?{number})" for number in range(4, len(words) + 4))
         + f") AND {VISIBLE} AND {NO_FEED_ENTRY}"  # noqa: S608
         " AND (audience IS ?1 OR NOT instr(?1, '/') OR NOT instr(coalesce(audience, ''), '/'))"
         f" ORDER BY {BY_KNOWN} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"
         " + (instr(name, ?2) > 0)) FROM item_name WHERE item_name.record = record.rowid"
         " AND typeof(name) = 'text') DESC,"
         " coalesce(audience, 'public') <> ?1, time DESC LIMIT ?3",
-        (audience, key, most, *words),
+        (audience, key, limit, *words),
     )
-    return list({one.record.item_id: one for one in map(held_of_row, rows)}.values())
+    return list({stored.record.item_id: stored for stored in map(stored_from_row, rows)}.values())

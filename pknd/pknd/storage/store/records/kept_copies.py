@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import name_key
-from pknd.storage.store.records.item_names import NAMED
+from pknd.storage.store.records.item_names import NAMED_RECORDS
 from pknd.storage.store.settings import OWNER_SQL
 
 
@@ -18,17 +18,17 @@ class KeptCopy(NamedTuple):
     has_moved: bool
 
 
-def first_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
+def canonical_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
     """Find the one of several equal copies that stays."""
     query = (
-        f"SELECT min(id) FROM {NAMED} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
+        f"SELECT min(id) FROM {NAMED_RECORDS} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
         f" AND +author = {OWNER_SQL} AND record.rowid IN (SELECT record FROM handle WHERE handle = ?)"
     )
-    found: Cid | None = db.execute(query, (name_key(title), handle)).fetchone()[0]
-    return found
+    item: Cid | None = db.execute(query, (name_key(title), handle)).fetchone()[0]
+    return item
 
 
-def note_copy(
+def register_copy(
     db: sqlite3.Connection, item: Cid, handle: bytes, title: str, eraser: AuthorId, has_moved: bool = False
 ) -> None:
     """Remember a copy, and queue it for the inbox."""
@@ -38,17 +38,17 @@ def note_copy(
         db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (item,))
 
 
-def surplus_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
+def duplicate_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
     """Pair each copy that the user has not touched with an equal one that stays."""
     rows = db.execute(
         "SELECT item, handle, title FROM kept_copy"
         " WHERE (SELECT count(*) = 1 AND max(head) FROM record WHERE record.item = kept_copy.item)"
     )
-    firsts = ((item, first_copy(db, handle, title)) for item, handle, title in rows.fetchall())
-    return [(item, first) for item, first in firsts if first is not None and first != item]
+    pairs = ((item, canonical_copy(db, handle, title)) for item, handle, title in rows.fetchall())
+    return [(item, canonical) for item, canonical in pairs if canonical is not None and canonical != item]
 
 
-def copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
+def kept_copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
     row = db.execute("SELECT handle, title, eraser, moved FROM kept_copy WHERE item = ?", (item,)).fetchone()
     return None if row is None else KeptCopy(*row)
 

@@ -7,11 +7,11 @@ from collections.abc import Collection
 
 from pkn_protocol.pages.history import authors_of
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 from pknd.storage.store.settings import OWNER
 
 IS_LATE = "record.rowid IN (SELECT record FROM late_version)"
-_LATE = "late_version CROSS JOIN record ON record.rowid = late_version.record"
+_LATE_RECORDS = "late_version CROSS JOIN record ON record.rowid = late_version.record"
 
 
 def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None:
@@ -27,24 +27,24 @@ def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None
 
 
 def late_versions(db: sqlite3.Connection, *, undrafted: bool = False) -> list[StoredRecord]:
-    """List the late versions of all items. `undrafted` leaves out those that `note_drafted` has marked."""
-    query = f"SELECT {COLUMNS} FROM {_LATE} WHERE NOT (drafted AND ?)"  # noqa: S608
-    return [held_of_row(row) for row in db.execute(query, (undrafted,))]
+    """List the late versions of all items. `undrafted` leaves out those that `mark_drafted` has marked."""
+    query = f"SELECT {COLUMNS} FROM {_LATE_RECORDS} WHERE NOT (drafted AND ?)"  # noqa: S608
+    return [stored_from_row(row) for row in db.execute(query, (undrafted,))]
 
 
-def note_drafted(db: sqlite3.Connection, versions: Collection[Cid]) -> None:
+def mark_drafted(db: sqlite3.Connection, versions: Collection[Cid]) -> None:
     query = "UPDATE late_version SET drafted = 1 WHERE record = (SELECT rowid FROM record WHERE id = ?)"
     db.executemany(query, [(version,) for version in versions])
 
 
-def is_late(db: sqlite3.Connection, held: StoredRecord) -> bool:
+def is_late(db: sqlite3.Connection, version: StoredRecord) -> bool:
     query = "SELECT 1 FROM late_version WHERE record = ?"
-    return not held.shown and db.execute(query, (held.rowid,)).fetchone() is not None
+    return not version.shown and db.execute(query, (version.rowid,)).fetchone() is not None
 
 
-def is_concealed(db: sqlite3.Connection, held: StoredRecord) -> bool:
+def is_concealed(db: sqlite3.Connection, version: StoredRecord) -> bool:
     """Tell whether a version is late, and the user is neither one of its writers nor an admin."""
-    if not is_late(db, held) or (me := OWNER.get(db)) in authors_of(held.record):
+    if not is_late(db, version) or (me := OWNER.get(db)) in authors_of(version.record):
         return False
     query = "SELECT 1 FROM admin WHERE circle = ? AND author = ? AND lists IS NULL"
-    return db.execute(query, (held.record.audience, me)).fetchone() is None
+    return db.execute(query, (version.record.audience, me)).fetchone() is None

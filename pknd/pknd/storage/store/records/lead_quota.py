@@ -9,9 +9,9 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.leads import HEADROOM_DIVISOR, lead_size_limits
 from pkn_protocol.trust.quotas import Quota
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.retention import cut_records
-from pknd.storage.store.records.sums import held_of
-from pknd.storage.store.social.leads import lead_lists, leads_without_room
+from pknd.storage.store.records.retention import trim_to_quota
+from pknd.storage.store.records.sums import quota_usage_of
+from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota
 
 
 @value_class
@@ -22,51 +22,51 @@ class LeadQuota:
     leads: Collection[AuthorId] = ()
     room: int = 0
 
-    def keep(self, db: sqlite3.Connection) -> bool:
+    def enforce(self, db: sqlite3.Connection) -> bool:
         """Cut leads until their records fit. Tell whether one is now left out wholly."""
         # These totals include texts, but are far quicker to read than the sums.
         totals = db.execute("SELECT author, bytes FROM author_total")
         if sum(size for author, size in totals if author in self.leads) <= self.room:
             return False
-        sizes = self._sizes(db)
+        sizes = self._bytes_by_lead(db)
         cuts = lead_size_limits(self.lists, sizes, self.room)
         left_out = set()
-        for author, allowed in cuts.items():
-            standing = sizes[author] - held_of(db, author).bytes
-            if standing > allowed:
+        for author, allowed_bytes in cuts.items():
+            standing_bytes = sizes[author] - quota_usage_of(db, author).bytes
+            if standing_bytes > allowed_bytes:
                 left_out.add(author)
             else:
-                cut_records(db, author, Quota(allowed - standing))
-        self.note_cuts(db, cuts, left_out)
+                trim_to_quota(db, author, Quota(allowed_bytes - standing_bytes))
+        self.record_cuts(db, cuts, left_out)
         return bool(left_out)
 
-    def note_cuts(
+    def record_cuts(
         self, db: sqlite3.Connection, authors: Collection[AuthorId], left_out: Collection[AuthorId] = ()
     ) -> None:
         """Remember how much room there was when these leads were cut."""
         if authors:
-            sizes = self._sizes(db)
+            sizes = self._bytes_by_lead(db)
             spare = self.room - sum(size for author, size in sizes.items() if author not in left_out)
             rows = [(author, spare, author in left_out) for author in authors]
             db.executemany("REPLACE INTO lead_cut (author, spare, is_left_out) VALUES (?, ?, ?)", rows)
 
-    def liftable(self, db: sqlite3.Connection) -> list[AuthorId]:
+    def liftable_authors(self, db: sqlite3.Connection) -> list[AuthorId]:
         """Find the authors who were cut when there was clearly less room, or who are leads no more."""
         cuts = db.execute("SELECT author, spare, is_left_out FROM lead_cut").fetchall()
         if not cuts:
             return []
-        spare = self.room - sum(self._sizes(db).values()) - self.room // HEADROOM_DIVISOR
+        spare = self.room - sum(self._bytes_by_lead(db).values()) - self.room // HEADROOM_DIVISOR
         # Those who were left out are no `leads`, although a list may still name them.
-        named = {author for listed in lead_lists(db) for author in listed.authors}
+        listed_authors = {author for lead_list in lead_lists(db) for author in lead_list.authors}
         return [
             author
-            for author, before, is_left_out in cuts
-            if before < spare or author not in (named if is_left_out else self.leads)
+            for author, spare_at_cut, is_left_out in cuts
+            if spare_at_cut < spare or author not in (listed_authors if is_left_out else self.leads)
         ]
 
-    def _sizes(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
+    def _bytes_by_lead(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
         # A batch may precede the view that lacks those who were left out.
-        left_out = leads_without_room(db)
+        left_out = leads_left_out_by_quota(db)
         rows = db.execute("SELECT author, sum(bytes) FROM period_sum WHERE scope = x'' GROUP BY author")
         return {author: size for author, size in rows if author in self.leads and author not in left_out}
 

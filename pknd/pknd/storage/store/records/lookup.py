@@ -12,14 +12,14 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.audience_changes import earlier_items, notice_of
-from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.rows import select_found
+from pknd.storage.store.records.audience_changes import earlier_items, redirect_notice_of
+from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.settings import OWNER_SQL
 
 MAX_PER_SHORT_ID = 4
 """Most records returned for one author's short id. Collisions are deliberate."""
-CORRECTION_MS = REFUSED_AHEAD_MS // 2
+CLOCK_CORRECTION_MS = REFUSED_AHEAD_MS // 2
 """A copy that corrects a wrong clock is earlier by more than this. Ordinary skew must refuse no record."""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 NO_FEED_ENTRY = (
@@ -32,7 +32,7 @@ _OWN_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 
 """A date without a time is stored as midnight in UTC, and is the same day everywhere."""
 NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
 """SQL that excludes the heads of pictures and files that belong to a note."""
-_CURRENT = (
+_IS_CURRENT = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
@@ -49,21 +49,21 @@ BY_COLLEAGUE = (
     "record.author IN (SELECT person FROM circle_member WHERE present AND circle IN"  # noqa: S608
     f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL}))"
 )
-COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
+REMOTE_COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
 """SQL for the items that came through a go-between. Trust in the author ends that state."""
-SHARES = (
+KNOWN_SHARES = (
     "SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
     f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}"
 )
 """SQL for known people's shares of a record's item."""
-_SHARED = f"EXISTS ({SHARES})"
-ITS_COPY = (
-    f"{COPIES} AND supplied.item = record.item"
+_IS_SHARED = f"EXISTS ({KNOWN_SHARES})"
+RECORD_COPY = (
+    f"{REMOTE_COPIES} AND supplied.item = record.item"
     " AND (supplied.author = record.author OR instr(supplied.records, record.id))"
 )
 """SQL for the copy that a record belongs to."""
-_ITS_COPY = f"SELECT 1 FROM {ITS_COPY}"  # noqa: S608
-_NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
+_SELECT_COPY = f"SELECT 1 FROM {RECORD_COPY}"  # noqa: S608
+_NOT_CARRIED = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
 _IS_IN_TRANSIT = (
     f"note.is_enclosure AND (note.author = {OWNER_SQL} OR NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
     " WHERE answer.brings = note.item AND +answer.author = note.author))"
@@ -82,20 +82,20 @@ _SHARED_ITEMS = f"SELECT item FROM record AS sharing WHERE kind = 'share' AND sh
 OPENED_OR_SHARED = f"{_OPENED_ITEMS} UNION {_SHARED_ITEMS}"
 NO_HIDDEN_LEAD = (
     "(+record.author NOT IN lead OR record.audience NOT NULL"
-    f" OR (+record.item IN ({_OPENED_ITEMS}) AND EXISTS ({_ITS_COPY}))"
+    f" OR (+record.item IN ({_OPENED_ITEMS}) AND EXISTS ({_SELECT_COPY}))"
     f" OR +record.item IN ({_SHARED_ITEMS}))"
 )
 """SQL that excludes the records of leads, unless the user has opened them or a known person shared them."""
-VISIBLE = f"{_CURRENT} AND {NO_HIDDEN_LEAD}"
+VISIBLE = f"{_IS_CURRENT} AND {NO_HIDDEN_LEAD}"
 """SQL for visible records. `filter_clauses` adds the time limits."""
-_NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
-_IS_NO_NEW_ITEM = (
+_NO_DUPLICATE = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
+_MAY_BE_AHEAD = (
     f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
     f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
 )
 """SQL for heads that show even if they lie ahead: a wrong clock may delay an item, but not hide it again."""
 _BY_NEIGHBOUR = "(supplier IN near OR supplier IN (SELECT person FROM circle_member WHERE present))"
-_INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND {_BY_NEIGHBOUR}))"
+_IS_INTRODUCED = f"({IN_CIRCLE} OR {_IS_SHARED} OR EXISTS ({_SELECT_COPY} AND {_BY_NEIGHBOUR}))"
 """SQL for a stranger's items that a known person has supplied or shared."""
 
 
@@ -121,28 +121,28 @@ _TAGGINGS = (
 """SQL for the tags that the user, trusted people and members of a circle gave to items. Others could tag
 everything with everything."""
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
-Row: TypeAlias = tuple[int, bytes, int, int, int, bytes]
+RecordRow: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
 
 @word_cache(maxsize=1024)
-def decoded(block: bytes) -> Record:
+def decode_stored(block: bytes) -> Record:
     """Decode a stored record, which is already verified."""
     return decode_record(block)
 
 
-def held_of_row(row: Row) -> StoredRecord:
+def stored_from_row(row: RecordRow) -> StoredRecord:
     """Decode a row of `COLUMNS`."""
-    return StoredRecord(row[0], decoded(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
+    return StoredRecord(row[0], decode_stored(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
 
 
-def get(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
+def get_record(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
     row = db.execute(f"SELECT {COLUMNS} FROM record WHERE id = ?", (cid,)).fetchone()  # noqa: S608
-    return None if row is None else held_of_row(row)
+    return None if row is None else stored_from_row(row)
 
 
-def get_row(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
+def get_by_rowid(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
     row = db.execute(f"SELECT {COLUMNS} FROM record WHERE rowid = ?", (rowid,)).fetchone()  # noqa: S608
-    return None if row is None else held_of_row(row)
+    return None if row is None else stored_from_row(row)
 
 
 def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
@@ -151,11 +151,11 @@ def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
 
 
 def is_introduced(db: sqlite3.Connection, rowid: int) -> bool:
-    query = f"SELECT 1 FROM record WHERE rowid = ? AND {_INTRODUCED}"  # noqa: S608
+    query = f"SELECT 1 FROM record WHERE rowid = ? AND {_IS_INTRODUCED}"  # noqa: S608
     return db.execute(query, (rowid,)).fetchone() is not None
 
 
-class Travelling(NamedTuple):
+class WireRecord(NamedTuple):
     """A wire record, left undecoded since decoding would dominate the cost of serving it."""
 
     block: bytes
@@ -163,31 +163,33 @@ class Travelling(NamedTuple):
     scope: bytes
 
 
-def of_shorts(
-    db: sqlite3.Connection, author: AuthorId, shorts: Sequence[ShortId]
-) -> list[tuple[Cid, Travelling | None]]:
+def resolve_short_ids(
+    db: sqlite3.Connection, author: AuthorId, short_ids: Sequence[ShortId]
+) -> list[tuple[Cid, WireRecord | None]]:
     """Resolve short ids to an author's records, or to None for retracted ones."""
-    found: dict[ShortId, list[tuple[Cid, Travelling | None]]] = {short: [] for short in shorts}
-    for cid, block, audience, scope in select_found(
+    by_short_id: dict[ShortId, list[tuple[Cid, WireRecord | None]]] = {short: [] for short in short_ids}
+    for cid, block, audience, scope in select_from_values(
         db,
         # The plus makes SQLite use the id index instead of scanning the author's records.
         "SELECT id, block, audience, scope FROM found CROSS JOIN record ON id BETWEEN column1 AND column2"
         " WHERE +author = ? AND +wire UNION ALL SELECT id, NULL, NULL, NULL"
         " FROM found CROSS JOIN retracted_record ON id BETWEEN column1 AND column2",
-        [short_id_range(short) for short in found],
+        [short_id_range(short) for short in by_short_id],
         author,
     ):
-        found[short_id(cid)].append((cid, None if block is None else Travelling(block, audience, scope)))
-    return [one for meant in found.values() for one in meant[:MAX_PER_SHORT_ID]]
+        by_short_id[short_id(cid)].append(
+            (cid, None if block is None else WireRecord(block, audience, scope))
+        )
+    return [match for matches in by_short_id.values() for match in matches[:MAX_PER_SHORT_ID]]
 
 
-def travelling(db: sqlite3.Connection, cid: Cid) -> Travelling | None:
+def get_wire_record(db: sqlite3.Connection, cid: Cid) -> WireRecord | None:
     """Read a record by id."""
     row = db.execute("SELECT block, audience, scope FROM record WHERE id = ?", (cid,)).fetchone()
-    return None if row is None else Travelling(*row)
+    return None if row is None else WireRecord(*row)
 
 
-class Packed(NamedTuple):
+class OutgoingRecord(NamedTuple):
     """A record to be passed on."""
 
     id: Cid
@@ -195,9 +197,9 @@ class Packed(NamedTuple):
     block: bytes
 
 
-def travelling_about(
+def outgoing_records_of(
     db: sqlite3.Connection, item: Cid, *, scopes: Collection[bytes], since: int = 0
-) -> list[Packed]:
+) -> list[OutgoingRecord]:
     """List an item's versions and remarks that are public or in `scopes`, oldest first from `since` (ms)."""
     rows = db.execute(
         "SELECT id, author, block, scope, time FROM record WHERE item = ?1 AND wire AND time >= ?2"
@@ -207,17 +209,17 @@ def travelling_about(
         (item, since),
     )
     return [
-        Packed(Cid(cid), AuthorId(author), block)
+        OutgoingRecord(Cid(cid), AuthorId(author), block)
         for cid, author, block, scope, _ in rows
         if not scope or scope in scopes
     ]
 
 
-def standing_of(db: sqlite3.Connection, author: AuthorId) -> list[Packed]:
+def standing_records_of(db: sqlite3.Connection, author: AuthorId) -> list[OutgoingRecord]:
     """List an author's public standing records, devices first."""
     kinds = ", ".join(f"'{kind}'" for kind in sorted(STANDING_KINDS))
     return [
-        Packed(Cid(cid), author, block)
+        OutgoingRecord(Cid(cid), author, block)
         for cid, block in db.execute(
             f"SELECT id, block FROM record WHERE author = ? AND kind IN ({kinds}) AND wire AND scope = x''"  # noqa: S608
             " ORDER BY kind <> 'device', time, id",
@@ -226,7 +228,7 @@ def standing_of(db: sqlite3.Connection, author: AuthorId) -> list[Packed]:
     ]
 
 
-def with_prefix(db: sqlite3.Connection, low: bytes, high: bytes, *, most: int) -> list[Cid]:
+def ids_in_range(db: sqlite3.Connection, low: bytes, high: bytes, *, limit: int) -> list[Cid]:
     """List ids in a range for the kinds that users name: items, comments and shares."""
     return [
         Cid(cid)
@@ -234,23 +236,23 @@ def with_prefix(db: sqlite3.Connection, low: bytes, high: bytes, *, most: int) -
             # The plus makes SQLite use the id index instead of scanning these kinds.
             "SELECT id FROM record WHERE id >= ? AND id <= ?"  # noqa: S608
             f" AND +kind IN ({ITEM_KIND_LIST}, 'comment', 'share') ORDER BY id LIMIT ?",
-            (low, high, most),
+            (low, high, limit),
         )
     ]
 
 
 @value_class
-class Filter:
+class ItemFilter:
     """Conditions that listed items must all meet. Times are in ms since 1970.
 
     - `audience`: public, sealed (any other), or a circle's name.
     - `tags`: by the item's author, the user or trusted people.
-    - `authors_tags`: count only the author's tags, since the others may be secret to the asker.
+    - `only_author_tags`: count only the author's tags, since the others may be secret to the asker.
     - `feeds`, `private`: include feed entries, and private items.
-    - `carried`: include the enclosures that the user sent or only carries, and invitations.
+    - `in_transit`: include the enclosures that the user sent or only carries, and invitations.
     - `unanswered`: questions of near people and colleagues that only their author or strangers commented on.
     - `author` wrote the version, and `owner` began the item.
-    - `once`: of several heads, only the one that stands for the item.
+    - `one_per_item`: of several heads, only the one that stands for the item.
     - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
     - `strangers`: authors whose items are left out unless introduced. `passers_by`: only those items instead.
     - `leads`: include the items of leads, as only a query does.
@@ -262,70 +264,72 @@ class Filter:
     since: int | None = None
     audience: str | None = None
     now: int = 0
-    authors_tags: bool = False
+    only_author_tags: bool = False
     feeds: bool = True
     unanswered: bool = False
     attachments: bool = True
     private: bool = True
     owner: AuthorId | None = None
-    once: bool = False
+    one_per_item: bool = False
     folder: str | None = None
     sections: tuple[str, ...] = ()
     strangers: tuple[AuthorId, ...] = ()
     passers_by: bool = False
     dated_from: str | None = None
     dated_until: str | None = None
-    carried: bool = False
+    in_transit: bool = False
     leads: bool = False
 
 
-def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
+def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
     """Return a filter's SQL conditions on shown heads, and their parameters."""
     clauses = [
-        _CURRENT if wanted.leads else VISIBLE,
+        _IS_CURRENT if item_filter.leads else VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
-        f"(record.time <= ? OR {_IS_NO_NEW_ITEM})",
-        f"(+record.author IN lead OR {_NOT_CARRIED})" if wanted.leads else _NOT_CARRIED,
-        _NO_TWIN,
+        f"(record.time <= ? OR {_MAY_BE_AHEAD})",
+        f"(+record.author IN lead OR {_NOT_CARRIED})" if item_filter.leads else _NOT_CARRIED,
+        _NO_DUPLICATE,
     ]
-    values: list[object] = [wanted.now, wanted.now + MAX_AHEAD_MS]
-    if wanted.author is not None:
+    values: list[object] = [item_filter.now, item_filter.now + MAX_AHEAD_MS]
+    if item_filter.author is not None:
         clauses.append("record.author = ?")
-        values.append(wanted.author)
-    if wanted.strangers:
-        passes_by = f"(record.author IN ({', '.join('?' * len(wanted.strangers))}) AND NOT {_INTRODUCED})"
-        clauses.append(passes_by if wanted.passers_by else f"NOT {passes_by}")
-        values += wanted.strangers
-    if wanted.owner is not None:
+        values.append(item_filter.author)
+    if item_filter.strangers:
+        is_passer_by = (
+            f"(record.author IN ({', '.join('?' * len(item_filter.strangers))}) AND NOT {_IS_INTRODUCED})"
+        )
+        clauses.append(is_passer_by if item_filter.passers_by else f"NOT {is_passer_by}")
+        values += item_filter.strangers
+    if item_filter.owner is not None:
         owned = "SELECT record FROM item_state WHERE owner = ? AND"
         clauses.append(f"record.rowid IN ({owned} live AND NOT attached UNION ALL {owned} attached)")
-        values += [wanted.owner] * 2
-    if wanted.once:
+        values += [item_filter.owner] * 2
+    if item_filter.one_per_item:
         clauses.append("EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid)")
-    if wanted.kind is not None:
+    if item_filter.kind is not None:
         clauses.append("record.kind = ?")
-        values.append(wanted.kind)
-    if wanted.since is not None:
+        values.append(item_filter.kind)
+    if item_filter.since is not None:
         clauses.append("record.time >= ?")
-        values.append(wanted.since)
-    for sign, limit in ((">=", wanted.dated_from), ("<=", wanted.dated_until)):
-        if limit is not None:
-            clauses.append(f"substr({_OWN_DAY}, 1, {len(limit)}) {sign} ?")
-            values.append(limit)
-    if wanted.audience == "public":
+        values.append(item_filter.since)
+    for operator, date_bound in ((">=", item_filter.dated_from), ("<=", item_filter.dated_until)):
+        if date_bound is not None:
+            clauses.append(f"substr({_OWN_DAY}, 1, {len(date_bound)}) {operator} ?")
+            values.append(date_bound)
+    if item_filter.audience == "public":
         clauses.append("record.scope = x''")
-    elif wanted.audience == "sealed":
+    elif item_filter.audience == "sealed":
         clauses.append("record.scope <> x''")
-    elif wanted.audience is not None:
-        clauses.append(f"record.audience IN (?{', ?' * len(wanted.sections)})")
-        values += [wanted.audience, *wanted.sections]
-    if wanted.folder is not None:
+    elif item_filter.audience is not None:
+        clauses.append(f"record.audience IN (?{', ?' * len(item_filter.sections)})")
+        values += [item_filter.audience, *item_filter.sections]
+    if item_filter.folder is not None:
         clauses.append(
             "EXISTS (SELECT 1 FROM item_state AS placed WHERE placed.item = record.item"
             " AND placed.folder >= ? AND placed.folder < ?)"
         )
-        values += [wanted.folder + "/", wanted.folder + "0"]
-    if wanted.unanswered:
+        values += [item_filter.folder + "/", item_filter.folder + "0"]
+    if item_filter.unanswered:
         known = f"({BY_KNOWN} OR {BY_COLLEAGUE})"
         clauses.append(
             f"record.kind = 'question' AND {known} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
@@ -336,51 +340,53 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
             " AND +solution.kind = 'comment' AND +solution.shown)))"
             f" AND {known.replace('record.', 'answer.')})"
         )
-    if not wanted.attachments:
+    if not item_filter.attachments:
         clauses.append(NO_ATTACHMENT)
-    if not wanted.carried:
+    if not item_filter.in_transit:
         clauses.append(_NOT_IN_TRANSIT)
-    if not wanted.private:
+    if not item_filter.private:
         clauses.append("record.audience IS NOT 'private'")
-    if not wanted.feeds:
+    if not item_filter.feeds:
         clauses.append(NO_FEED_ENTRY)
-    for tag in wanted.tags:
+    for tag in item_filter.tags:
         # Tags nest by "/", and a tag includes its descendants.
         folded = tag.casefold()
-        below = [folded, folded + "/", folded + "0"]
-        has = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
-        clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = record.rowid AND {has})"  # noqa: S608
-        if wanted.authors_tags:
+        tag_values = [folded, folded + "/", folded + "0"]
+        tag_matches = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
+        clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = record.rowid AND {tag_matches})"  # noqa: S608
+        if item_filter.only_author_tags:
             clauses.append(clause)
-            values += below
+            values += tag_values
         else:
-            clauses.append(f"({clause} OR record.item IN (SELECT said.item FROM {_TAGGINGS} AND {has}))")  # noqa: S608
-            values += below * 2
+            clauses.append(
+                f"({clause} OR record.item IN (SELECT said.item FROM {_TAGGINGS} AND {tag_matches}))"
+            )  # noqa: S608
+            values += tag_values * 2
     return " AND ".join(clauses), values
 
 
-def listed(
-    db: sqlite3.Connection, wanted: Filter, *, limit: int, before: tuple[int, int] | None = None
+def list_items(
+    db: sqlite3.Connection, item_filter: ItemFilter, *, limit: int, before: tuple[int, int] | None = None
 ) -> list[StoredRecord]:
     """List shown items, newest first. `before` is the previous batch's last (time, row).
 
     Items from over a day ahead come last. A clock that was wrong has let them in.
     """
-    (clause, values), latest = filter_clauses(wanted), wanted.now + REFUSED_AHEAD_MS
+    (clause, values), latest = filter_clauses(item_filter), item_filter.now + REFUSED_AHEAD_MS
 
-    def read(stretch: str, most: int, cursor: tuple[int, int] | None) -> list[StoredRecord]:
-        rest = "" if cursor is None else " AND (record.time, record.rowid) < (?, ?)"
+    def read(time_clause: str, count: int, cursor: tuple[int, int] | None) -> list[StoredRecord]:
+        cursor_clause = "" if cursor is None else " AND (record.time, record.rowid) < (?, ?)"
         rows = db.execute(
-            f"SELECT {COLUMNS} FROM record WHERE {clause} AND {stretch}{rest}"  # noqa: S608
+            f"SELECT {COLUMNS} FROM record WHERE {clause} AND {time_clause}{cursor_clause}"  # noqa: S608
             " ORDER BY record.time DESC, record.rowid DESC LIMIT ?",
-            (*values, latest, *(cursor or ()), most),
+            (*values, latest, *(cursor or ()), count),
         )
-        return [held_of_row(row) for row in rows]
+        return [stored_from_row(row) for row in rows]
 
     if before is not None and before[0] > latest:
         return read("record.time > ?", limit, before)
-    found = read("+record.time <= ?", limit, before)
-    return found + read("record.time > ?", limit - len(found), None)
+    items = read("+record.time <= ?", limit, before)
+    return items + read("record.time > ?", limit - len(items), None)
 
 
 def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
@@ -389,40 +395,40 @@ def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
     return None if row is None else int(row[0])
 
 
-def versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
+def stored_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List an item's held versions, newest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         " ORDER BY time DESC, id DESC",
         (item,),
     )
-    return [held_of_row(row) for row in rows]
+    return [stored_from_row(row) for row in rows]
 
 
-def notices_before(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
+def earlier_notices(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the notices of the earlier items that still have an item's old versions and comments."""
-    found = (notice_of(db, old) for old in earlier_items(db, item))
-    return [held for notice in found if notice and (held := get(db, notice.id))]
+    notices = (redirect_notice_of(db, old) for old in earlier_items(db, item))
+    return [stored for notice in notices if notice and (stored := get_record(db, notice.id))]
 
 
-def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[StoredRecord]:
+def backlinks(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[StoredRecord]:
     """List shown items that link to an item, near authors first so that spam cannot hide them."""
-    found = _linking(db, item, most)
+    linking = _linking_records(db, item, limit)
     for old in earlier_items(db, item):
-        found += _linking(db, old, most) + _linking(db, short_id(old), most)
-    return list({one.rowid: one for one in found}.values())[:most]
+        linking += _linking_records(db, old, limit) + _linking_records(db, short_id(old), limit)
+    return list({stored.rowid: stored for stored in linking}.values())[:limit]
 
 
-def _linking(db: sqlite3.Connection, item: bytes, most: int) -> list[StoredRecord]:
+def _linking_records(db: sqlite3.Connection, item: bytes, limit: int) -> list[StoredRecord]:
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
         f" ORDER BY {BY_KNOWN} DESC, record.time DESC LIMIT ?2",
-        (item, most),
+        (item, limit),
     )
-    return [held_of_row(row) for row in rows]
+    return [stored_from_row(row) for row in rows]
 
 
-def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> StoredRecord | None:
+def current_record(db: sqlite3.Connection, author: AuthorId, kind: str) -> StoredRecord | None:
     """Return a person's unreplaced record of a kind with the greatest (time, id)."""
     row = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ? AND kind = ? AND understood AND NOT EXISTS"  # noqa: S608
@@ -431,10 +437,12 @@ def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> StoredRecord
         " ORDER BY time DESC, id DESC LIMIT 1",
         (author, kind),
     ).fetchone()
-    return None if row is None else held_of_row(row)
+    return None if row is None else stored_from_row(row)
 
 
-def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -> Iterator[StoredRecord]:
+def records_of_kind(
+    db: sqlite3.Connection, kind: str, author: AuthorId | None = None
+) -> Iterator[StoredRecord]:
     """Yield a kind's records, oldest first."""
     condition = "" if author is None else " AND author = ?"
     values = (kind,) if author is None else (kind, author)
@@ -442,7 +450,7 @@ def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -
         f"SELECT {COLUMNS} FROM record WHERE kind = ?{condition} ORDER BY time, id",  # noqa: S608
         values,
     ):
-        yield held_of_row(row)
+        yield stored_from_row(row)
 
 
 @value_class
@@ -452,11 +460,11 @@ class StoreCounts:
     authors: int
 
 
-def counts(db: sqlite3.Connection) -> StoreCounts:
+def store_counts(db: sqlite3.Connection) -> StoreCounts:
     """Count what the home holds, apart from hidden leads."""
     query = "SELECT coalesce(sum(records), 0), count(*) FROM author_total WHERE author NOT IN lead"
     records, authors = db.execute(query).fetchone()
-    return StoreCounts(records, sum(items_by_author(db).values()), authors)
+    return StoreCounts(records, sum(item_counts_by_author(db).values()), authors)
 
 
 def lead_counts(db: sqlite3.Connection) -> StoreCounts:
@@ -465,7 +473,7 @@ def lead_counts(db: sqlite3.Connection) -> StoreCounts:
     return StoreCounts(*map(int, db.execute(query).fetchone()))
 
 
-def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
+def item_counts_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Count each author's shown items, apart from hidden leads."""
     return dict(
         db.execute(
@@ -482,7 +490,9 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
     Tags that only strangers use come last.
     """
     condition = "" if author is None else " AND record.author = :author"
-    shown = f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NOT_CARRIED} AND {_NO_TWIN}{condition}"
+    shown = (
+        f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NOT_CARRIED} AND {_NO_DUPLICATE}{condition}"
+    )
     return [
         (tag, count)
         for tag, count in db.execute(

@@ -12,12 +12,12 @@ from pkn_protocol.pages.rules import MOVED_FIELD
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.audience_changes import has_head, later_items
-from pknd.storage.store.records.former_members import is_withheld, withheld_of
+from pknd.storage.store.records.audience_changes import has_head, successor_items
+from pknd.storage.store.records.former_members import is_withheld, withheld_records
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.places import is_marked_attached
 from pknd.storage.store.settings import OWNER
-from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.own_settings import has_met_other_device
 
 
 def is_lost_audience_change(db: sqlite3.Connection, record: Record) -> bool:
@@ -26,23 +26,23 @@ def is_lost_audience_change(db: sqlite3.Connection, record: Record) -> bool:
         return False
     rollback = last_rollback(db)
     # One of several machines usually gets the retraction first, and the private item later.
-    may_be_lost = not shares_state(db) or (rollback is not None and record.time <= rollback.time)
+    may_be_lost = not has_met_other_device(db) or (rollback is not None and record.time <= rollback.time)
     return may_be_lost and lacks_successor(db, record.item_id)
 
 
 def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item has a current version, and no other item has taken its place."""
-    return has_head(db, item) and not later_items(db, item)
+    return has_head(db, item) and not successor_items(db, item)
 
 
 def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[StoredRecord]:
     """List the retractions that wait. Those of attachments are last, since these follow their notes."""
-    found = [
-        one
-        for one in withheld_of(db, me)
-        if _ends_audience_change(one.record) and not is_withheld(db, one.record)
+    retractions = [
+        stored
+        for stored in withheld_records(db, me)
+        if _ends_audience_change(stored.record) and not is_withheld(db, stored.record)
     ]
-    return sorted(found, key=lambda one: is_marked_attached(db, one.record.item_id))
+    return sorted(retractions, key=lambda retraction: is_marked_attached(db, retraction.record.item_id))
 
 
 def _ends_audience_change(record: Record) -> bool:

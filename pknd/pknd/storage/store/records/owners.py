@@ -10,7 +10,7 @@ import sqlite3
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
 DROPS = (
     "replaced CROSS JOIN record ON record.rowid = replaced.record"
@@ -26,4 +26,4 @@ def proven_owner(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
         f" UNION ALL SELECT NULL, block FROM {DROPS} AND old = ?1 AND item = ?1 AND shown LIMIT 1",
         (item,),
     ).fetchone()
-    return None if row is None else row[0] or read_drop(decoded(row[1])).claimed_owner
+    return None if row is None else row[0] or read_drop(decode_stored(row[1])).claimed_owner

@@ -18,14 +18,14 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import StoredRecord, get
-from pknd.storage.store.records.states import packed, state_of
-from pknd.storage.store.rows import insert_rows, select_found
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.states import encode_state, state_of
+from pknd.storage.store.rows import insert_rows, select_from_values
 
-FRONT = "\x01"
+FRONT_PAGE_PREFIX = "\x01"
 """Beginning of the `position` of a text that may be a front page. Its `position_of` follows later."""
-RANKED, UNRANKED = "\x02", "\x03"
-FRONT_NAMES = ("readme", "index", "_index", "home")
+RANKED_PREFIX, UNRANKED_PREFIX = "\x02", "\x03"
+FRONT_PAGE_NAMES = ("readme", "index", "_index", "home")
 BLANK_FRONT_NAME = "README.md"
 """Every release takes a file of this name for the front page."""
 IS_BLANK_FRONT = (
@@ -33,16 +33,16 @@ IS_BLANK_FRONT = (
     " AND EXISTS (SELECT 1 FROM payload WHERE payload.record = item_state.record AND size <= 1)"
 )
 """The condition on `item_state` for the empty page that holds a new folder open. Users see no page in it."""
-_ORDERED_CHARS = 48
+_MAX_SORT_KEY_CHARS = 48
 _NUMBER = re.compile(r"[0-9]+")
-_UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
+_IGNORED_IN_SORTING = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
     " picture, attached, trashed, ended, batch, batch_record, state)"
 )
-_WIDTH = 17
-_IMPORTS, _TRASHES, _RESTORES = b"i", b"t", b"r"
-IS_IMPORTED = f"substr(batch, {BATCH_BYTES + 1}, 1) IS x'{_IMPORTS.hex()}'"
+_COLUMN_COUNT = 17
+_IMPORT_ACTION, _TRASH_ACTION, _RESTORE_ACTION = b"i", b"t", b"r"
+IS_IMPORTED = f"substr(batch, {BATCH_BYTES + 1}, 1) IS x'{_IMPORT_ACTION.hex()}'"
 """The condition on `item_state` for an item that is unchanged since its import."""
 
 
@@ -62,20 +62,26 @@ def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
         "SELECT owner, circle, folder, filed, attached FROM item_state WHERE item = ? AND folder NOT NULL",
         (item,),
     ).fetchone()
-    return None if row is None else Place(row[0], row[1], key_path(row[2]) if row[3] else None, bool(row[4]))
+    return (
+        None
+        if row is None
+        else Place(row[0], row[1], path_of_folder_key(row[2]) if row[3] else None, bool(row[4]))
+    )
 
 
 def folder_moves(db: sqlite3.Connection, version: Cid) -> list[StoredRecord]:
     """List a version, and those before it that differ from it in their folder alone."""
-    found: list[StoredRecord] = []
-    held = get(db, version)
-    while held is not None and (not found or _is_move(held.record.body, found[-1].record.body)):
-        found.append(held)
-        held = get(db, held.record.replaces[0]) if held.record.replaces else None
-    return found
+    versions: list[StoredRecord] = []
+    stored = get_record(db, version)
+    while stored is not None and (
+        not versions or _is_folder_move(stored.record.body, versions[-1].record.body)
+    ):
+        versions.append(stored)
+        stored = get_record(db, stored.record.replaces[0]) if stored.record.replaces else None
+    return versions
 
 
-def _is_move(old: object, new: object) -> bool:
+def _is_folder_move(old: object, new: object) -> bool:
     if not (isinstance(old, Item) and isinstance(new, Item)):
         return False
     return old.path != new.path and (old.payload, old.title, old.url) == (new.payload, new.title, new.url)
@@ -85,29 +91,33 @@ def folder_key(path: str) -> str:
     return path.rstrip("/") + "/"
 
 
-def key_path(key: str) -> str:
+def path_of_folder_key(key: str) -> str:
     return key[:-1] or TOP
 
 
-def name_order(name: str) -> str:
+def name_sort_key(name: str) -> str:
     """Make a key that sorts names without regard to case and accents, and 2 before 10."""
-    plain = _UNORDERED.sub("", unicodedata.normalize("NFKD", name[:_ORDERED_CHARS])).casefold()
+    plain = _IGNORED_IN_SORTING.sub("", unicodedata.normalize("NFKD", name[:_MAX_SORT_KEY_CHARS])).casefold()
     return _NUMBER.sub(lambda number: number[0].zfill(6), plain)
 
 
 def position_of(rank: str | None, name: str) -> str:
     """Make the key by which items and subfolders sort together: by rank and name, the unranked last."""
-    return (UNRANKED if rank is None else f"{RANKED}{rank} ") + name_order(name)
+    return (UNRANKED_PREFIX if rank is None else f"{RANKED_PREFIX}{rank} ") + name_sort_key(name)
 
 
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
     """Store the states of items that have only their first version, each with its row."""
     rows = [
-        (*_row(row, initial_state(record, with_names=False), item), *_batch(_IMPORTS, row, record), None)
-        for row, record, item in items
+        (
+            *_state_columns(rowid, initial_state(record, with_names=False), item),
+            *_batch_columns(_IMPORT_ACTION, rowid, record),
+            None,
+        )
+        for rowid, record, item in items
     ]
-    insert_rows(db, _INSERT, _WIDTH, rows)
-    _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_about(record, item)])
+    insert_rows(db, _INSERT, _COLUMN_COUNT, rows)
+    _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_to_check(record, item)])
 
 
 def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
@@ -116,8 +126,13 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | Non
     if lead is not None:
         item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
         batch = _last_batch(db, state, lead)
-        insert_rows(db, _INSERT, _WIDTH, [(*_row(lead.rowid, state, item), *batch, packed(state))])
-        _attach_pictures(db, _pictures_about(lead.record, item))
+        insert_rows(
+            db,
+            _INSERT,
+            _COLUMN_COUNT,
+            [(*_state_columns(lead.rowid, state, item), *batch, encode_state(state))],
+        )
+        _attach_pictures(db, _pictures_to_check(lead.record, item))
 
 
 def _last_batch(
@@ -128,30 +143,35 @@ def _last_batch(
     if state.ended:
         return None, None
     if state.is_trashed or (not trash.heads and trash.time > max(version.time, state.position.time)):
-        held, act = get(db, Cid(trash.id)), _TRASHES if state.is_trashed else _RESTORES
-        return _batch(act, held.rowid, held.record) if held else (None, None)
+        trash_record, action = (
+            get_record(db, Cid(trash.id)),
+            _TRASH_ACTION if state.is_trashed else _RESTORE_ACTION,
+        )
+        return (
+            _batch_columns(action, trash_record.rowid, trash_record.record) if trash_record else (None, None)
+        )
     if state.heads != (state.item,):
         return None, None
-    batch, row = _batch(_IMPORTS, lead.rowid, version)
+    batch, rowid = _batch_columns(_IMPORT_ACTION, lead.rowid, version)
     if batch and isinstance(version.body, Item) and (version.body.path or TOP) != (state.path or TOP):
         # The import itself may have moved it, as a site's menu says.
-        move = get(db, Cid(state.position.id))
-        if move is None or _batch(_IMPORTS, move.rowid, move.record)[0] != batch:
+        move = get_record(db, Cid(state.position.id))
+        if move is None or _batch_columns(_IMPORT_ACTION, move.rowid, move.record)[0] != batch:
             return None, None
-    return batch, row
+    return batch, rowid
 
 
-def _batch(act: bytes, row: int, record: Record) -> tuple[bytes | None, int | None]:
+def _batch_columns(action: bytes, rowid: int, record: Record) -> tuple[bytes | None, int | None]:
     # So no change can hide in a colleague's batch, or in one of another kind.
-    return (batch + act + record.author, row) if (batch := batch_of(record)) else (None, None)
+    return (batch + action + record.author, rowid) if (batch := batch_of(record)) else (None, None)
 
 
-def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
+def pictures_attached_by(db: sqlite3.Connection, rowid: int) -> list[Cid]:
     """List the attached pictures that a version links to. Without it they may be items of their own."""
     rows = db.execute(
         "SELECT item FROM link CROSS JOIN item_state ON item = target"
         " WHERE link.record = ? AND picture AND attached",
-        (row,),
+        (rowid,),
     )
     return [item for (item,) in rows]
 
@@ -161,7 +181,7 @@ def is_marked_attached(db: sqlite3.Connection, item: Cid) -> bool:
     return state_of(db, item).is_attached
 
 
-def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
+def count_notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Count the shown items that each author began, without attachments. Others' edits change no count."""
     return dict(
         db.execute(
@@ -174,48 +194,50 @@ def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 def count_in_circle(db: sqlite3.Connection, circle: str) -> tuple[int, int, int]:
     """Count the entries of a circle's tree, the pages among them, and its files with the attached ones."""
     # Two indexes answer, so no row of an ordinary page is read.
-    entries, blank = db.execute(
+    entries, blank_pages = db.execute(
         f"SELECT count(*), count(*) FILTER (WHERE position < ? AND {IS_BLANK_FRONT})"  # noqa: S608
         " FROM item_state WHERE circle = ? AND live AND NOT attached",
-        (RANKED, circle),
+        (RANKED_PREFIX, circle),
     ).fetchone()
-    files, listed = db.execute(
+    files, listed_files = db.execute(
         "SELECT count(*), count(*) FILTER (WHERE NOT attached) FROM record INDEXED BY record_kind"
         " CROSS JOIN item_state ON record = record.rowid WHERE kind = 'file' AND circle = ? AND live",
         (circle,),
     ).fetchone()
-    return entries, entries - blank - listed, files
+    return entries, entries - blank_pages - listed_files, files
 
 
-def is_blank_front(db: sqlite3.Connection, item: Cid) -> bool:
+def is_blank_front_page(db: sqlite3.Connection, item: Cid) -> bool:
     query = f"SELECT 1 FROM item_state WHERE item = ? AND {IS_BLANK_FRONT}"  # noqa: S608
     return db.execute(query, (item,)).fetchone() is not None
 
 
-def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
+def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ...]:
     title, path = state.text_merge.title, state.path
-    called = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
-    is_front = called in FRONT_NAMES and state.kind in ("note", "page")
+    base_name = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
+    is_front_page = base_name in FRONT_PAGE_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.
-    front = (
-        f"{FRONT}{bool(state.circle):d}{FRONT_NAMES.index(called)}{state.created_at:015}" if is_front else ""
+    front_prefix = (
+        f"{FRONT_PAGE_PREFIX}{bool(state.circle):d}{FRONT_PAGE_NAMES.index(base_name)}{state.created_at:015}"
+        if is_front_page
+        else ""
     )
-    is_loose = state.kind in ("bookmark", "question") or _is_episode_file(state, item)
-    has_folder = bool(state.heads) and (path is not None or not is_loose)
+    is_outside_tree = state.kind in ("bookmark", "question") or _is_episode_file(state, item)
+    has_folder = bool(state.heads) and (path is not None or not is_outside_tree)
     return (
-        row,
+        rowid,
         state.item,
         state.creator,
         state.circle,
         bool(state.heads) and not state.is_trashed,
         folder_key(path or TOP) if has_folder else None,
-        front + position_of(state.position.rank, title),
+        front_prefix + position_of(state.position.rank, title),
         title,
         item.name,
         path is not None,
-        _has_type(item, "image/"),
+        _has_media_type(item, "image/"),
         # The web pages of an imported site all link to each other.
-        state.is_attached and not _has_type(item, "text/html"),
+        state.is_attached and not _has_media_type(item, "text/html"),
         state.trash.time if state.is_trashed and not state.ended else None,
         state.ended,
     )
@@ -225,21 +247,21 @@ def _is_episode_file(state: ItemState, item: Item) -> bool:
     """Tell whether a file was downloaded for an entry of a feed. Other recordings link to nothing."""
     if (state.kind, state.audience, len(item.links)) != ("file", "private", 1):
         return False
-    is_played = _has_type(item, "audio/") or _has_type(item, "video/")
-    return is_played or suffix_of(item.name or "") in TRANSCRIPT_SUFFIXES
+    is_playable = _has_media_type(item, "audio/") or _has_media_type(item, "video/")
+    return is_playable or suffix_of(item.name or "") in TRANSCRIPT_SUFFIXES
 
 
-def _has_type(item: Item, beginning: str) -> bool:
-    return item.payload is not None and item.payload.type.startswith(beginning)
+def _has_media_type(item: Item, prefix: str) -> bool:
+    return item.payload is not None and item.payload.type.startswith(prefix)
 
 
-def _pictures_about(record: Record, item: Item) -> Sequence[Cid]:
-    return (record.item_id,) if _has_type(item, "image/") else item.links
+def _pictures_to_check(record: Record, item: Item) -> Sequence[Cid]:
+    return (record.item_id,) if _has_media_type(item, "image/") else item.links
 
 
 def _attach_pictures(db: sqlite3.Connection, items: Sequence[Cid]) -> None:
     """Count a picture as attached if its author shows it to the same readers: not all have the field."""
-    select_found(
+    select_from_values(
         db,
         "UPDATE item_state SET attached = 1 WHERE record IN (SELECT file.rowid FROM found"
         " CROSS JOIN item_state ON item_state.item = column1"

@@ -18,27 +18,27 @@ from pkn_protocol.records.recognised import (
     resolve_parts,
 )
 from pkn_protocol.records.rosters import name_in
-from pknd.storage.store.index.document_texts import read_later
-from pknd.storage.store.index.file_uses import is_unlinked, track_use
+from pknd.storage.store.index.document_texts import queue_for_reading
+from pknd.storage.store.index.file_uses import is_unlinked, queue_link_check
 from pknd.storage.store.index.index import add_document
-from pknd.storage.store.news.awaited_texts import match_again
-from pknd.storage.store.records.lookup import COLUMNS, decoded, get, held_of_row
+from pknd.storage.store.news.awaited_texts import requeue_for_matching
+from pknd.storage.store.records.lookup import COLUMNS, decode_stored, get_record, stored_from_row
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import OWNER_SQL
 
-NO_PART = f"mark IS NOT '{RECOGNISED_MARK}'"
+NOT_RECOGNISED_PART = f"mark IS NOT '{RECOGNISED_MARK}'"
 """SQL that leaves the comments with recognised words out."""
-_PARTS = f"record INDEXED BY record_mark WHERE mark = '{RECOGNISED_MARK}' AND item = ?"
+_PARTS_OF_ITEM = f"record INDEXED BY record_mark WHERE mark = '{RECOGNISED_MARK}' AND item = ?"
 _MAX_PARTS = 2048
 """Parts of one file that are read, the newest first: some 5,000 pages."""
 
 
 @word_cache(maxsize=_MAX_PARTS)
-def _part_in(block: bytes) -> RecognisedPart | None:
-    return read_part(decoded(block))
+def _decode_part(block: bytes) -> RecognisedPart | None:
+    return read_part(decode_stored(block))
 
 
-def recognised_in(db: sqlite3.Connection, version: Record) -> RecognisedText:
+def searchable_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
     """Read the words by which search finds a version. An attachment has none while no item links it."""
     is_hidden = recognition_kind_of(version) is None or is_unlinked(db, version.item_id)
     return NO_RECOGNISED_TEXT if is_hidden else stored_words(db, version)
@@ -48,62 +48,69 @@ def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
     """Read the words that count for the content of a version."""
     if recognition_kind_of(version) is None:
         return NO_RECOGNISED_TEXT
-    if db.execute(f"SELECT 1 FROM {_PARTS}", (version.item_id,)).fetchone() is None:  # noqa: S608
+    if db.execute(f"SELECT 1 FROM {_PARTS_OF_ITEM}", (version.item_id,)).fetchone() is None:  # noqa: S608
         return NO_RECOGNISED_TEXT
     state = state_of(db, version.item_id)
     # A kept download has outlived its first version, which named the owner.
     owner = version.author if version.audience == "private" else state.owner
     rows = db.execute(
-        f"SELECT subject, time, block FROM {_PARTS} AND understood AND audience IS ? AND (? OR author = ?)"  # noqa: S608
+        f"SELECT subject, time, block FROM {_PARTS_OF_ITEM} AND understood AND audience IS ? AND "
+        "(? OR author = ?)"  # noqa: S608
         " ORDER BY time DESC, id DESC LIMIT ?",
         (version.item_id, version.audience, state.circle is not None, owner, _MAX_PARTS),
     ).fetchall()
-    same = {about for about in {row[0] for row in rows} if has_content_of(db, about, version)}
+    with_same_content = {
+        subject_id for subject_id in {row[0] for row in rows} if has_same_content(db, subject_id, version)
+    }
     return resolve_parts(
-        (time, part) for about, time, block in rows if about in same and (part := _part_in(block))
+        (time, part)
+        for subject_id, time, block in rows
+        if subject_id in with_same_content and (part := _decode_part(block))
     )
 
 
-def has_room(db: sqlite3.Connection, item: Cid, parts: int) -> bool:
+def has_room_for_parts(db: sqlite3.Connection, item: Cid, new_parts: int) -> bool:
     """Tell whether a file's oldest parts, which may be corrections, would still be read after some more."""
-    return bool(db.execute(f"SELECT count(*) FROM {_PARTS}", (item,)).fetchone()[0] + parts <= _MAX_PARTS)  # noqa: S608
+    return bool(
+        db.execute(f"SELECT count(*) FROM {_PARTS_OF_ITEM}", (item,)).fetchone()[0] + new_parts <= _MAX_PARTS
+    )  # noqa: S608
 
 
-def has_content_of(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
+def has_same_content(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
     """Tell whether a held version of the same item has the same payload."""
-    held = get(db, cid)
-    if held is None or not held.record.is_item or held.record.item_id != version.item_id:
+    stored = get_record(db, cid)
+    if stored is None or not stored.record.is_item or stored.record.item_id != version.item_id:
         return False
-    return body_of(held.record).payload == body_of(version).payload
+    return body_of(stored.record).payload == body_of(version).payload
 
 
-def subject_of(db: sqlite3.Connection, part: RecognisedPart) -> Cid | None:
+def version_of_part(db: sqlite3.Connection, part: RecognisedPart) -> Cid | None:
     """Find the version that a stored part is about."""
-    body = held.record.body if part.id and (held := get(db, part.id)) else None
+    body = stored.record.body if part.id and (stored := get_record(db, part.id)) else None
     return body.about if isinstance(body, Comment) else None
 
 
 def parts_about(db: sqlite3.Connection, item: Cid, versions: tuple[Cid, ...]) -> list[tuple[int, Record]]:
     """List the rows and records of all parts about some versions, whether they count or not."""
-    rows = db.execute(f"SELECT rowid, subject, block FROM {_PARTS}", (item,))  # noqa: S608
-    return [(row, decoded(block)) for row, about, block in rows if about in versions]
+    rows = db.execute(f"SELECT rowid, subject, block FROM {_PARTS_OF_ITEM}", (item,))  # noqa: S608
+    return [(row, decode_stored(block)) for row, subject_id, block in rows if subject_id in versions]
 
 
 def reindex_words(db: sqlite3.Connection, part: Record) -> None:
     """Have a file indexed again after a part has come or gone."""
-    track_use(db, part.item_id)
+    queue_link_check(db, part.item_id)
     if name_in(part.audience or "") is None and state_of(db, part.item_id).owner not in (None, part.author):
         return
-    is_lost = not db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (part.id,)).fetchone()
-    if is_lost:
-        heads = "SELECT rowid FROM record WHERE item = ? AND head"
-        db.execute(f"UPDATE recognition SET is_done = 0 WHERE record IN ({heads})", (part.item,))  # noqa: S608
-    elif {"cleaned", "reading"} <= dict(part.extra).keys() and (held := current_version(db, part.item_id)):
-        late = [(late.id,) for late in stored_words(db, held.record).late_parts]
-        own = f"SELECT id, audience, scope FROM record WHERE id = ? AND author = {OWNER_SQL}"  # noqa: S608
-        db.executemany(f"INSERT OR IGNORE INTO dropped_part {own}", late)
-        is_lost = bool(late)
-    reindex_file(db, part.item_id, has_lost_words=is_lost)
+    has_lost_words = not db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (part.id,)).fetchone()
+    if has_lost_words:
+        heads_query = "SELECT rowid FROM record WHERE item = ? AND head"
+        db.execute(f"UPDATE recognition SET is_done = 0 WHERE record IN ({heads_query})", (part.item,))  # noqa: S608
+    elif {"cleaned", "reading"} <= dict(part.extra).keys() and (current := current_version(db, part.item_id)):
+        late = [(late.id,) for late in stored_words(db, current.record).late_parts]
+        own_part_query = f"SELECT id, audience, scope FROM record WHERE id = ? AND author = {OWNER_SQL}"  # noqa: S608
+        db.executemany(f"INSERT OR IGNORE INTO dropped_part {own_part_query}", late)
+        has_lost_words = bool(late)
+    reindex_file(db, part.item_id, has_lost_words=has_lost_words)
 
 
 def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> None:
@@ -113,11 +120,11 @@ def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> 
         " WHERE item = ? AND +kind = 'file' AND head",
         (file,),
     )
-    for *row, is_whole in rows.fetchall():
-        held = held_of_row(tuple(row))
-        if recognition_kind_of(held.record) is None:
+    for *row, is_fully_indexed in rows.fetchall():
+        version = stored_from_row(tuple(row))
+        if recognition_kind_of(version.record) is None:
             continue
-        if has_lost_words and is_whole:
-            add_document(db, held.rowid, held.record, public=held.record.audience is None)
-            match_again(db, held.rowid)
-        read_later(db, held.rowid)
+        if has_lost_words and is_fully_indexed:
+            add_document(db, version.rowid, version.record, public=version.record.audience is None)
+            requeue_for_matching(db, version.rowid)
+        queue_for_reading(db, version.rowid)

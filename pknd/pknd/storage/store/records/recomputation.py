@@ -24,40 +24,45 @@ from pkn_protocol.search.believed import document_of
 from pkn_protocol.text.inflection import LOCAL_STEMMERS
 from pkn_protocol.text.languages import primary
 from pknd.base import log
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.drops import apply_drop, drop_against
+from pknd.storage.store.records.drops import apply_drop, find_forbidding_drop
 from pknd.storage.store.records.fields import (
     FIELD_COLUMNS,
-    FIELD_MARKS,
+    FIELD_PLACEHOLDERS,
     fields_of,
     index_named_ids,
 )
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import is_withheld
-from pknd.storage.store.records.ingest import take_waiting
+from pknd.storage.store.records.ingest import store_waiting_remarks
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_row
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_by_rowid
 from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.recognised import reindex_words
-from pknd.storage.store.records.remarks import REMARKS, add_remark, is_never_shown, remember_carried
+from pknd.storage.store.records.remarks import (
+    IS_REMARK,
+    add_remark,
+    is_never_shown,
+    remember_copy_or_enclosure,
+)
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import remark_retraction
-from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale
-from pknd.storage.store.sources.shared_feeds import take_entry
+from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale_items
+from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 _BATCH_RECORDS = 1000
-_Apply = Callable[[sqlite3.Connection, Sequence[StoredRecord]], None]
+_BatchFunction = Callable[[sqlite3.Connection, Sequence[StoredRecord]], None]
 
 
 class Recomputation(NamedTuple):
-    """`rows` is SQL that selects rowids of `record`. `apply` gets those records in batches."""
+    """`rowid_query` is SQL that selects rowids of `record`. `apply` gets those records in batches."""
 
-    rows: str
-    apply: _Apply
+    rowid_query: str
+    apply: _BatchFunction
 
 
 def recompute(db: sqlite3.Connection, report: Callable[[str], None] = lambda _: None) -> None:
@@ -65,140 +70,146 @@ def recompute(db: sqlite3.Connection, report: Callable[[str], None] = lambda _: 
     requested = dict(db.execute("SELECT name, done FROM recomputation"))
     for step, name in enumerate(sorted(requested, key=list(RECOMPUTATIONS).index), 1):
         query, apply = RECOMPUTATIONS[name]
-        rows = sorted(row for (row,) in db.execute(query) if row > requested[name])
-        for done in range(0, len(rows), _BATCH_RECORDS):
-            report(f"step {step} of {len(requested)}, {done:,} of {len(rows):,} records")
-            batch = rows[done : done + _BATCH_RECORDS]
+        rowids = sorted(rowid for (rowid,) in db.execute(query) if rowid > requested[name])
+        for done in range(0, len(rowids), _BATCH_RECORDS):
+            report(f"step {step} of {len(requested)}, {done:,} of {len(rowids):,} records")
+            batch = rowids[done : done + _BATCH_RECORDS]
             with db:
                 db.execute("BEGIN IMMEDIATE")
-                apply(db, [held for row in batch if (held := _read_record(db, row))])
-                refresh_stale(db)
+                apply(db, [stored for rowid in batch if (stored := _read_record(db, rowid))])
+                refresh_stale_items(db)
                 db.execute("UPDATE recomputation SET done = ? WHERE name = ?", (batch[-1], name))
         db.execute("DELETE FROM recomputation WHERE name = ?", (name,))
 
 
-def _read_record(db: sqlite3.Connection, row: int) -> StoredRecord | None:
+def _read_record(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
     try:
-        return get_row(db, row)
+        return get_by_rowid(db, rowid)
     except (RecordError, BadEncoding) as error:
         # SQLite's check does not see a spoiled value. One such record must not lock the user out.
-        log.event("store.record_unreadable", LogLevel.WARNING, row=row, error=error)
+        log.event("store.record_unreadable", LogLevel.WARNING, row=rowid, error=error)
         return None
 
 
-def _each(apply: Callable[[sqlite3.Connection, StoredRecord], object]) -> _Apply:
+def _for_each_record(apply: Callable[[sqlite3.Connection, StoredRecord], object]) -> _BatchFunction:
     def apply_to_all(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
-        for held in batch:
+        for stored in batch:
             try:
-                apply(db, held)
+                apply(db, stored)
             except (RecordError, BadEncoding) as error:
                 # Another record of its item is spoiled.
-                log.event("store.item_unreadable", LogLevel.WARNING, row=held.rowid, error=error)
+                log.event("store.item_unreadable", LogLevel.WARNING, row=stored.rowid, error=error)
 
     return apply_to_all
 
 
 def _copy_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     db.executemany(
-        f"UPDATE record SET ({FIELD_COLUMNS}) = ({FIELD_MARKS}) WHERE rowid = ?",
-        [(*fields_of(held.record), held.rowid) for held in batch],
+        f"UPDATE record SET ({FIELD_COLUMNS}) = ({FIELD_PLACEHOLDERS}) WHERE rowid = ?",
+        [(*fields_of(stored.record), stored.rowid) for stored in batch],
     )
-    index_named_ids(db, [(held.rowid, held.record) for held in batch])
+    index_named_ids(db, [(stored.rowid, stored.record) for stored in batch])
 
 
-def _mark_unread(db: sqlite3.Connection, held: StoredRecord, *, outdated: bool = False) -> None:
-    into = "REPLACE INTO" if outdated else "INSERT OR IGNORE INTO"
-    db.execute(f"{into} unread_document (doc, outdated) VALUES (?, ?)", (held.rowid, outdated))
+def _mark_unread(db: sqlite3.Connection, version: StoredRecord, *, outdated: bool = False) -> None:
+    insert_verb = "REPLACE INTO" if outdated else "INSERT OR IGNORE INTO"
+    db.execute(f"{insert_verb} unread_document (doc, outdated) VALUES (?, ?)", (version.rowid, outdated))
 
 
-def _reread_document(db: sqlite3.Connection, held: StoredRecord) -> None:
-    if document_of(held.record) is not None:
-        _mark_unread(db, held)
+def _reread_document(db: sqlite3.Connection, version: StoredRecord) -> None:
+    if document_of(version.record) is not None:
+        _mark_unread(db, version)
 
 
-def _reread_pdf(db: sqlite3.Connection, held: StoredRecord) -> None:
-    if (kind := document_of(held.record)) and kind.media_type == PDF:
-        _mark_unread(db, held)
+def _reread_pdf(db: sqlite3.Connection, version: StoredRecord) -> None:
+    if (kind := document_of(version.record)) and kind.media_type == PDF:
+        _mark_unread(db, version)
 
 
-def _reread_office_file(db: sqlite3.Connection, held: StoredRecord) -> None:
-    kind, body = document_of(held.record), held.record.body
+def _reread_office_file(db: sqlite3.Connection, version: StoredRecord) -> None:
+    kind, body = document_of(version.record), version.record.body
     # A mail may have such a file attached.
     if kind and kind.suffixes[0] in (*STRUCTURED_SUFFIXES, ".eml"):
-        db.execute("DELETE FROM document_text WHERE doc = ?", (held.rowid,))
-        _mark_unread(db, held)
+        db.execute("DELETE FROM document_text WHERE doc = ?", (version.rowid,))
+        _mark_unread(db, version)
     elif isinstance(body, Item) and body.payload and body.payload.type == "text/html":
-        _mark_unread(db, held, outdated=True)
+        _mark_unread(db, version, outdated=True)
 
 
-def _reread_transcript(db: sqlite3.Connection, held: StoredRecord) -> None:
-    body = held.record.body
+def _reread_transcript(db: sqlite3.Connection, version: StoredRecord) -> None:
+    body = version.record.body
     if isinstance(body, Item) and ("->" in body.excerpt or "WEBVTT" in body.excerpt):
-        _mark_unread(db, held, outdated=True)
+        _mark_unread(db, version, outdated=True)
 
 
-def _stem_again(db: sqlite3.Connection, held: StoredRecord) -> None:
-    if isinstance(body := held.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
-        _mark_unread(db, held, outdated=True)
+def _stem_again(db: sqlite3.Connection, version: StoredRecord) -> None:
+    if isinstance(body := version.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
+        _mark_unread(db, version, outdated=True)
         comments = db.execute(
             "INSERT OR IGNORE INTO unread_comment (record) SELECT rowid FROM record"
             " WHERE kind = 'comment' AND shown AND item = ? RETURNING record",
-            (held.record.item_id,),
+            (version.record.item_id,),
         ).fetchall()
         db.executemany("INSERT OR IGNORE INTO forgotten_document (doc) VALUES (?)", comments)
 
 
 def _index_documents(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
-    add_documents(db, [NewDocument(held.rowid, held.record, held.scope == PUBLIC_SCOPE) for held in batch])
+    add_documents(
+        db, [NewDocument(version.rowid, version.record, version.scope == PUBLIC_SCOPE) for version in batch]
+    )
 
 
-def _index_item_parts(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
-    items = [(held.rowid, body) for held in batch if isinstance(body := held.record.body, Item)]
+def _index_item_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
+    items = [(version.rowid, body) for version in batch if isinstance(body := version.record.body, Item)]
     for index in (index_links, index_names, index_audience_changes):
         index(db, items)
 
 
 def _put_first_states(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
-    db.executemany("DELETE FROM item_state WHERE record = ?", [(held.rowid,) for held in batch])
-    items = [(held.rowid, held.record, body) for held in batch if isinstance(body := held.record.body, Item)]
+    db.executemany("DELETE FROM item_state WHERE record = ?", [(version.rowid,) for version in batch])
+    items = [
+        (version.rowid, version.record, body)
+        for version in batch
+        if isinstance(body := version.record.body, Item)
+    ]
     put_new_items(db, items)
 
 
-def _index_remark(db: sqlite3.Connection, held: StoredRecord) -> None:
+def _index_remark(db: sqlite3.Connection, remark: StoredRecord) -> None:
     """Index a remark, or delete it if an earlier program kept it after its retraction."""
-    if (retraction := remark_retraction(db, held.record)) is not None:
-        db.execute("INSERT OR IGNORE INTO retracted_record VALUES (?, ?)", (held.record.id, retraction))
-        remove_records(db, [held.rowid])
-        erasure_needed(db)
-    elif held.record.kind in ABOUT_KINDS:
-        add_remark(db, held.rowid, held.record)
+    if (retraction := remark_retraction(db, remark.record)) is not None:
+        db.execute("INSERT OR IGNORE INTO retracted_record VALUES (?, ?)", (remark.record.id, retraction))
+        remove_records(db, [remark.rowid])
+        schedule_erasure(db)
+    elif remark.record.kind in ABOUT_KINDS:
+        add_remark(db, remark.rowid, remark.record)
 
 
-def _hide_marked(db: sqlite3.Connection, held: StoredRecord) -> None:
-    if is_never_shown(held.record):
-        db.execute("UPDATE record SET shown = 0 WHERE rowid = ?", (held.rowid,))
-        db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))
+def _hide_marked_comment(db: sqlite3.Connection, comment: StoredRecord) -> None:
+    if is_never_shown(comment.record):
+        db.execute("UPDATE record SET shown = 0 WHERE rowid = ?", (comment.rowid,))
+        db.execute("DELETE FROM news WHERE record = ?", (comment.rowid,))
 
 
-def _take_part(db: sqlite3.Connection, held: StoredRecord) -> None:
+def _convert_recognised_part(db: sqlite3.Connection, part: StoredRecord) -> None:
     """Treat recognised words as such that an earlier program took for a comment."""
-    _hide_marked(db, held)
-    reindex_words(db, held.record)
-    if drop_against(db, held.record) is not None:
-        remove_records(db, [held.rowid])
-        erasure_needed(db)
-    elif is_withheld(db, held.record):
-        db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
+    _hide_marked_comment(db, part)
+    reindex_words(db, part.record)
+    if find_forbidding_drop(db, part.record) is not None:
+        remove_records(db, [part.rowid])
+        schedule_erasure(db)
+    elif is_withheld(db, part.record):
+        db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (part.rowid,))
 
 
 def _index_conversations(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     """Index the parts of conversations. Earlier programs stored their statuses without effect."""
     _copy_fields(db, batch)
-    for held in batch:
-        record = held.record
-        remember_carried(db, record)
+    for stored in batch:
+        record = stored.record
+        remember_copy_or_enclosure(db, record)
         if status_of(record) and record.understood and not is_withheld(db, record):
-            db.execute("UPDATE record SET understood = 1 WHERE rowid = ?", (held.rowid,))
+            db.execute("UPDATE record SET understood = 1 WHERE rowid = ?", (stored.rowid,))
 
 
 def _convert_read_marks(db: sqlite3.Connection, _: Sequence[StoredRecord]) -> None:
@@ -215,70 +226,84 @@ def _convert_read_marks(db: sqlite3.Connection, _: Sequence[StoredRecord]) -> No
     )
 
 
-_RECORDS = "SELECT rowid FROM record WHERE"
-_ONCE = "SELECT 1 << 62"
+_ROWIDS_WHERE = "SELECT rowid FROM record WHERE"
+_RUN_ONCE = "SELECT 1 << 62"
 """One empty batch, for work that needs no records."""
-_WITH_HISTORY = f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
+_FROM_ITEMS_WITH_HISTORY = (
+    f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
+)
 RECOMPUTATIONS = {
     "fields": Recomputation("SELECT rowid FROM record", _copy_fields),
-    "comment_links": Recomputation(f"{_RECORDS} kind = 'comment'", _copy_fields),
+    "comment_links": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment'", _copy_fields),
     # These six mark texts for the background reader.
     "web_pages": Recomputation(
-        _ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
+        _RUN_ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
     ),
-    "document_texts": Recomputation("SELECT doc FROM document", _each(_reread_document)),
-    "local_stems": Recomputation("SELECT doc FROM document WHERE lang <> ''", _each(_stem_again)),
+    "document_texts": Recomputation("SELECT doc FROM document", _for_each_record(_reread_document)),
+    "local_stems": Recomputation("SELECT doc FROM document WHERE lang <> ''", _for_each_record(_stem_again)),
     "office_texts": Recomputation(
-        "SELECT doc FROM document_text UNION SELECT doc FROM whole_document", _each(_reread_office_file)
+        "SELECT doc FROM document_text UNION SELECT doc FROM whole_document",
+        _for_each_record(_reread_office_file),
     ),
-    "transcripts": Recomputation("SELECT doc FROM whole_document", _each(_reread_transcript)),
-    "stamped_scans": Recomputation("SELECT doc FROM document_text WHERE problem IS NULL", _each(_reread_pdf)),
-    "documents": Recomputation(f"{_RECORDS} head AND shown", _index_documents),
+    "transcripts": Recomputation("SELECT doc FROM whole_document", _for_each_record(_reread_transcript)),
+    "stamped_scans": Recomputation(
+        "SELECT doc FROM document_text WHERE problem IS NULL", _for_each_record(_reread_pdf)
+    ),
+    "documents": Recomputation(f"{_ROWIDS_WHERE} head AND shown", _index_documents),
     "item_parts": Recomputation(
-        f"{_RECORDS} kind IN ({ITEM_KIND_LIST}) EXCEPT SELECT record FROM version WHERE NOT is_distinct",
-        _index_item_parts,
+        f"{_ROWIDS_WHERE} kind IN ({ITEM_KIND_LIST}) EXCEPT SELECT record FROM version WHERE NOT is_distinct",
+        _index_item_fields,
     ),
     "first_states": Recomputation(
-        f"{_RECORDS} head AND item NOT IN (SELECT item {_WITH_HISTORY})", _put_first_states
+        f"{_ROWIDS_WHERE} head AND item NOT IN (SELECT item {_FROM_ITEMS_WITH_HISTORY})", _put_first_states
     ),
     "item_states": Recomputation(
-        f"SELECT max(rowid) {_WITH_HISTORY} GROUP BY item",
-        _each(lambda db, held: refresh_item(db, held.record.item_id)),
+        f"SELECT max(rowid) {_FROM_ITEMS_WITH_HISTORY} GROUP BY item",
+        _for_each_record(lambda db, stored: refresh_item(db, stored.record.item_id)),
     ),
     "episode_files": Recomputation(
-        f"{_RECORDS} kind = 'file' AND audience = 'private' AND head AND rowid IN (SELECT record FROM link)",
-        _each(lambda db, held: refresh_item(db, held.record.item_id)),
+        f"{_ROWIDS_WHERE} kind = 'file' AND audience = 'private' AND head AND rowid IN (SELECT "
+        "record FROM link)",
+        _for_each_record(lambda db, version: refresh_item(db, version.record.item_id)),
     ),
     "remarks": Recomputation(
-        f"{_RECORDS} {REMARKS} AND understood OR kind = 'relayed'", _each(_index_remark)
+        f"{_ROWIDS_WHERE} {IS_REMARK} AND understood OR kind = 'relayed'", _for_each_record(_index_remark)
     ),
-    "sign_offs": Recomputation(f"{_RECORDS} mark NOT NULL AND shown", _each(_hide_marked)),
-    "recognised_words": Recomputation(f"{_RECORDS} mark = '{RECOGNISED_MARK}'", _each(_take_part)),
+    "sign_offs": Recomputation(
+        f"{_ROWIDS_WHERE} mark NOT NULL AND shown", _for_each_record(_hide_marked_comment)
+    ),
+    "recognised_words": Recomputation(
+        f"{_ROWIDS_WHERE} mark = '{RECOGNISED_MARK}'", _for_each_record(_convert_recognised_part)
+    ),
     "drops": Recomputation(
-        f"{_RECORDS} kind = 'drop' AND understood", _each(lambda db, held: apply_drop(db, held.record))
+        f"{_ROWIDS_WHERE} kind = 'drop' AND understood",
+        _for_each_record(lambda db, drop: apply_drop(db, drop.record)),
     ),
     "endings": Recomputation(
-        f"{_RECORDS} kind = 'drop' AND understood"
+        f"{_ROWIDS_WHERE} kind = 'drop' AND understood"
         " AND item IN (SELECT item FROM item_state WHERE ended NOT NULL)",
-        _each(lambda db, held: apply_drop(db, held.record)),
+        _for_each_record(lambda db, drop: apply_drop(db, drop.record)),
     ),
     "relayed_remarks": Recomputation(
         "SELECT max(rowid) FROM record WHERE kind = 'relayed' AND inner IS NULL GROUP BY item",
-        _each(lambda db, held: take_waiting(db, held.record.item_id, now=held.received)),
+        _for_each_record(
+            lambda db, relay: store_waiting_remarks(db, relay.record.item_id, now=relay.received)
+        ),
     ),
     "folder_settings": Recomputation(
-        f"{_RECORDS} kind = 'place' AND item IS NULL AND understood",
-        _each(lambda db, held: add_folder_setting(db, held.rowid, held.record)),
+        f"{_ROWIDS_WHERE} kind = 'place' AND item IS NULL AND understood",
+        _for_each_record(lambda db, setting: add_folder_setting(db, setting.rowid, setting.record)),
     ),
     "feed_twins": Recomputation(
-        f"{_RECORDS} kind = 'bookmark' AND expires NOT NULL AND item NOT IN (SELECT item FROM feed_entry)",
-        _each(lambda db, held: take_entry(db, held.record)),
+        f"{_ROWIDS_WHERE} kind = 'bookmark' AND expires NOT NULL AND item NOT IN (SELECT item FROM "
+        "feed_entry)",
+        _for_each_record(lambda db, bookmark: adopt_feed_entry(db, bookmark.record)),
     ),
     "conversations": Recomputation(
-        f"{_RECORDS} kind IN ('comment', 'retraction') UNION ALL"
-        f" {_RECORDS} kind = 'note' AND audience GLOB 'did:*' AND NOT instr(audience, '/')",
+        f"{_ROWIDS_WHERE} kind IN ('comment', 'retraction') UNION ALL"
+        f" {_ROWIDS_WHERE} kind = 'note' AND audience GLOB 'did:*' AND NOT instr(audience, '/')",
         _index_conversations,
     ),
-    "read_marks": Recomputation(_ONCE, _convert_read_marks),
+    "read_marks": Recomputation(_RUN_ONCE, _convert_read_marks),
 }
 """All recomputations. Each may rely on the rows of those before it."""

@@ -11,16 +11,16 @@ from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retract
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.drops import drop_against
+from pknd.storage.store.records.drops import find_forbidding_drop
 from pknd.storage.store.records.floors import Floor, floor_of
-from pknd.storage.store.records.lookup import CORRECTION_MS
-from pknd.storage.store.records.removed_devices import is_complete, is_listed, removed_at
+from pknd.storage.store.records.lookup import CLOCK_CORRECTION_MS
+from pknd.storage.store.records.removed_devices import is_listed_as_valid, is_removal_complete, removed_at
 from pknd.storage.store.records.retract import (
-    doubt_other_owners,
-    obey_claimed_owner,
-    owner_has_come,
+    accept_claimed_owner,
+    extend_to_all_versions,
     remark_retraction,
     retraction_against,
+    revoke_false_ownership,
 )
 
 DROPPED = "dropped"
@@ -29,7 +29,7 @@ CORRECTED_KINDS = ("grant", "departure", "place", "relayed", "copies")
 """A record of these kinds gives way to a copy with an earlier time (SPEC, Records, Corrected times)."""
 
 
-class Status(StrEnum):
+class IngestStatus(StrEnum):
     ADDED = "added"
     KNOWN = "known"
     RETRACTED = "retracted"
@@ -38,28 +38,28 @@ class Status(StrEnum):
 
 
 @value_class
-class Outcome:
+class IngestOutcome:
     """The result of an ingest.
 
-    `rowid` is the cited record's, so the inner one if sealed. `by` is the forbidding retraction. `removed`
-    counts the records that a retraction deleted.
+    `rowid` is the cited record's, so the inner one if sealed. `retraction_id` is the forbidding retraction.
+    `removed_count` counts the records that a retraction deleted.
     """
 
-    status: Status
+    status: IngestStatus
     rowid: int = 0
     reason: str = ""
-    by: Cid | None = None
-    removed: int = 0
+    retraction_id: Cid | None = None
+    removed_count: int = 0
 
 
-class Facts:
+class RefusalCache:
     """Cache of floors, device owners and removals for a batch."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
         self._floors: dict[AuthorId, Floor | None] = {}
         self._authors: dict[bytes, bytes | None] = {}
-        self._removed: dict[tuple[bytes, bytes], bool] = {}
+        self._is_removed: dict[tuple[bytes, bytes], bool] = {}
 
     def floor_of(self, author: AuthorId) -> Floor | None:
         if author not in self._floors:
@@ -72,86 +72,97 @@ class Facts:
             self._authors[device] = None if row is None else row[0]
         return self._authors[device]
 
-    def removal_against(self, record: Record, sealed_in: Cid | None) -> Outcome | None:
+    def removed_device_refusal(self, record: Record, sealed_in: Cid | None) -> IngestOutcome | None:
         """Return the refusal that a device's removal causes, if any."""
         signer = (record.author, record.by)
-        if signer not in self._removed:
-            self._removed[signer] = removed_at(self._db, *signer) is not None
-        if not self._removed[signer] or is_listed(self._db, record, sealed_in):
+        if signer not in self._is_removed:
+            self._is_removed[signer] = removed_at(self._db, *signer) is not None
+        if not self._is_removed[signer] or is_listed_as_valid(self._db, record, sealed_in):
             return None
-        if is_complete(self._db, *signer):
-            return Outcome(Status.REFUSED, reason=DEVICE_REMOVED)
+        if is_removal_complete(self._db, *signer):
+            return IngestOutcome(IngestStatus.REFUSED, reason=DEVICE_REMOVED)
         # A missing part may list it. It waits for standing records, like a record of an unknown device.
-        return Outcome(Status.UNKNOWN_DEVICE, reason=DEVICE_REMOVED)
+        return IngestOutcome(IngestStatus.UNKNOWN_DEVICE, reason=DEVICE_REMOVED)
 
 
-def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> Outcome | None:
+def refusal_of(record: Record, inner: Record | None, now: int, cache: RefusalCache) -> IngestOutcome | None:
     """Return a record's refusal, if any, apart from retractions."""
     if record.audience is not None:
-        return Outcome(Status.REFUSED, reason="it is for a circle and was not sealed")
+        return IngestOutcome(IngestStatus.REFUSED, reason="it is for a circle and was not sealed")
     if inner is not None and not isinstance(record.body, Sealed):
-        return Outcome(Status.REFUSED, reason="nothing is sealed in it")
+        return IngestOutcome(IngestStatus.REFUSED, reason="nothing is sealed in it")
     # A device's dates decide nothing, and the author key that could correct them may be on paper.
     if record.time > now + REFUSED_AHEAD_MS and not isinstance(record.body, Device | DeviceRetraction):
-        return Outcome(Status.REFUSED, reason=TOO_FAR_AHEAD)
+        return IngestOutcome(IngestStatus.REFUSED, reason=TOO_FAR_AHEAD)
     if record.expires is not None and record.expires <= now:
-        return Outcome(Status.REFUSED, reason="expired")
+        return IngestOutcome(IngestStatus.REFUSED, reason="expired")
     if not (record.is_standing or record.kind == "grant"):
-        floor = facts.floor_of(record.author)
+        floor = cache.floor_of(record.author)
         if floor is not None and (record.time, record.id) < (floor.time, floor.id):
-            return Outcome(Status.REFUSED, reason=BELOW_FLOOR)
-    refusal = _device_refusal(record, facts)
+            return IngestOutcome(IngestStatus.REFUSED, reason=BELOW_FLOOR)
+    refusal = _device_refusal(record, cache)
     if refusal is None and inner is not None:
         if inner.audience is None:
-            return Outcome(Status.REFUSED, reason="a record without an audience was sealed")
-        refusal = _device_refusal(inner, facts, record.id)
+            return IngestOutcome(IngestStatus.REFUSED, reason="a record without an audience was sealed")
+        refusal = _device_refusal(inner, cache, record.id)
     return refusal
 
 
-def _device_refusal(record: Record, facts: Facts, sealed_in: Cid | None = None) -> Outcome | None:
+def _device_refusal(
+    record: Record, cache: RefusalCache, sealed_in: Cid | None = None
+) -> IngestOutcome | None:
     if isinstance(record.body, DeviceRetraction):
         return None
     device = record.body.device if isinstance(record.body, Device) else record.by
-    joined = facts.author_of(device)
-    if joined is not None and joined != record.author:
-        return Outcome(Status.REFUSED, reason="the device belongs to another author")
-    if joined is None and not isinstance(record.body, Device):
-        return Outcome(Status.UNKNOWN_DEVICE)
-    return facts.removal_against(record, sealed_in)
+    device_owner = cache.author_of(device)
+    if device_owner is not None and device_owner != record.author:
+        return IngestOutcome(IngestStatus.REFUSED, reason="the device belongs to another author")
+    if device_owner is None and not isinstance(record.body, Device):
+        return IngestOutcome(IngestStatus.UNKNOWN_DEVICE)
+    return cache.removed_device_refusal(record, sealed_in)
 
 
-def retracted(db: sqlite3.Connection, record: Record, inner: Record | None = None) -> Outcome | None:
+def refusal_if_retracted(
+    db: sqlite3.Connection, record: Record, inner: Record | None = None
+) -> IngestOutcome | None:
     """Return a refusal if the record or its inner one was retracted."""
     refusal = _retraction_refusal(db, record)
     return refusal if refusal is not None or inner is None else _retraction_refusal(db, inner)
 
 
-def _is_corrected(db: sqlite3.Connection, record: Record) -> bool:
+def _has_corrected_copy(db: sqlite3.Connection, record: Record) -> bool:
     row = db.execute(
         "SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
         " WHERE old = ? AND author = ? AND kind = ? AND time < ? AND understood",
-        (record.id, record.author, record.kind, record.time - CORRECTION_MS),
+        (record.id, record.author, record.kind, record.time - CLOCK_CORRECTION_MS),
     )
     return row.fetchone() is not None
 
 
-def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | None:
-    if record.kind in CORRECTED_KINDS and _is_corrected(db, record):
-        return Outcome(Status.REFUSED, reason="its time was corrected")
+def _retraction_refusal(db: sqlite3.Connection, record: Record) -> IngestOutcome | None:
+    if record.kind in CORRECTED_KINDS and _has_corrected_copy(db, record):
+        return IngestOutcome(IngestStatus.REFUSED, reason="its time was corrected")
     if isinstance(record.body, Retraction) or not (record.is_item or record.item is not None):
         return None
     if record.item is None:
-        doubt_other_owners(db, record)
+        revoke_false_ownership(db, record)
     else:
-        obey_claimed_owner(db, record)
-    by = retraction_against(db, record.item_id, record.author) or remark_retraction(db, record)
-    if by is None:
-        drop = drop_against(db, record)
-        return None if drop is None else Outcome(Status.RETRACTED, reason=DROPPED, by=drop)
+        accept_claimed_owner(db, record)
+    retraction_id = retraction_against(db, record.item_id, record.author) or remark_retraction(db, record)
+    if retraction_id is None:
+        drop = find_forbidding_drop(db, record)
+        return (
+            None
+            if drop is None
+            else IngestOutcome(IngestStatus.RETRACTED, reason=DROPPED, retraction_id=drop)
+        )
     if record.id == record.item_id:
         # This proves that the item's owner made the retraction.
-        owner_has_come(db, record.item_id, record.author)
+        extend_to_all_versions(db, record.item_id, record.author)
     elif record.kind in ABOUT_OR_RELAYED_KINDS:
         # Remember the id, so that it is not fetched from other peers.
-        db.execute("INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)", (record.id, by))
-    return Outcome(Status.RETRACTED, by=by)
+        db.execute(
+            "INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)",
+            (record.id, retraction_id),
+        )
+    return IngestOutcome(IngestStatus.RETRACTED, retraction_id=retraction_id)

@@ -15,7 +15,7 @@ from pkn_protocol.records.limits import INNER_BYTES
 from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.relayed import KIND, REMARK_KINDS, Relayed, open_relayed
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, current, decoded, get
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, current_record, decode_stored, get_record
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.records.retract import remark_retraction, retraction_against
@@ -28,9 +28,9 @@ _ENVELOPE_BYTES = 512
 """Upper bound of a `relayed` record's overhead."""
 _MAX_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
 """Leaves room for one device record. The longest comment has some 10,000 bytes."""
-_REMARKS = ", ".join(f"'{kind}'" for kind in sorted(REMARK_KINDS))
+_REMARK_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(REMARK_KINDS))
 
-PASSED_ON_BY_NEAR = (
+IS_RELAYED_BY_NEAR = (
     f"EXISTS (SELECT 1 FROM record AS passed WHERE passed.inner = record.rowid AND passed.kind = '{KIND}'"  # noqa: S608
     " AND passed.author IN (SELECT author FROM near))"
 )
@@ -38,16 +38,16 @@ PASSED_ON_BY_NEAR = (
 
 
 @word_cache(maxsize=1024)
-def opened(block: bytes) -> Relayed | None:
+def open_relay_cached(block: bytes) -> Relayed | None:
     """Open a `relayed` record.
 
     Its signatures take a millisecond. Calling this before the write caches them for the writer.
     """
-    return open_relayed(decoded(block))
+    return open_relayed(decode_stored(block))
 
 
 @value_class
-class Due:
+class PendingRelay:
     """A remark or its retraction, to relay to an item's `audience`."""
 
     record: Record
@@ -56,15 +56,15 @@ class Due:
 
 
 @value_class
-class Outdated:
+class OutdatedRelay:
     """A `relayed` record of the user to retract, with the remark's own `retraction` to relay, if any."""
 
     id: Cid
     audience: str
-    retraction: Due | None
+    retraction: PendingRelay | None
 
 
-def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]:
+def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list[PendingRelay]:
     """List trusted people's unrelayed remarks for `me` on the user's sealed items."""
     # Start from the few remarks, not the many items. CROSS fixes the join order.
     rows = db.execute(
@@ -73,7 +73,7 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
         # The own record that has dropped a first version stands in for it.
         " CROSS JOIN record AS item ON item.id = coalesce("
         f"(SELECT record.id FROM {DROPS} AND old = remark.item AND record.author = :me), remark.item)"
-        f" WHERE remark.kind IN ({_REMARKS})"
+        f" WHERE remark.kind IN ({_REMARK_KIND_LIST})"
         " AND remark.author IN (SELECT author FROM person WHERE trust = 'trusted')"
         " AND remark.audience = :circle AND remark.shown AND length(remark.block) <= :size"
         f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}, 'drop') AND item.item = remark.item"
@@ -84,7 +84,7 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
         "  WHERE passed.inner = remark.rowid AND passed.kind = :relayed AND passed.author = :me)"
         # Retractions that were passed on stand for the remarks that are gone.
         " AND :most_passed > (SELECT count(*) FROM record AS earlier WHERE earlier.item = item.item"
-        f"  AND earlier.author = remark.author AND earlier.kind IN ({_REMARKS})"
+        f"  AND earlier.author = remark.author AND earlier.kind IN ({_REMARK_KIND_LIST})"
         "   AND (earlier.time, earlier.id) < (remark.time, remark.id))"
         "  + (SELECT count(*) FROM record AS passed JOIN record AS said ON said.rowid = passed.inner"
         "   WHERE passed.item = item.item AND passed.kind = :relayed AND said.kind = 'retraction'"
@@ -96,13 +96,13 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
             "relayed": KIND,
             "size": _MAX_REMARK_BYTES,
             "most_passed": MAX_RELAYED_REMARKS,
-            "most": most,
+            "most": limit,
         },
     )
-    return [Due(decoded(block), Cid(item), audience) for block, item, audience in rows]
+    return [PendingRelay(decode_stored(block), Cid(item), audience) for block, item, audience in rows]
 
 
-def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Outdated]:
+def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list[OutdatedRelay]:
     """List the user's relays of retracted, replaced or void remarks, or of blocked authors."""
     rows = db.execute(
         "SELECT passed.block, remark.rowid IS NOT NULL FROM record AS passed"
@@ -112,22 +112,28 @@ def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[
         "  OR remark.author IN (SELECT author FROM person WHERE trust = 'blocked'))",
         (KIND, me),
     )
-    found: list[Outdated] = []
-    for block, is_held in rows:
-        record = decoded(block)
+    outdated: list[OutdatedRelay] = []
+    for block, is_remark_stored in rows:
+        record = decode_stored(block)
         if record.audience is None or record.item is None:
             continue
-        retraction = None if is_held else _taken_back(db, record)
-        if is_held or retraction is not None or _carries_void(db, record):
-            passed = retraction if retraction is not None and _is_for(retraction, me) else None
-            due = None if passed is None else Due(passed, record.item, record.audience)
-            found.append(Outdated(record.id, record.audience, due))
-            if len(found) == most:
+        retraction = None if is_remark_stored else _retraction_of_remark(db, record)
+        if is_remark_stored or retraction is not None or _carries_void_remark(db, record):
+            retraction_to_relay = (
+                retraction if retraction is not None and _is_addressed_to(retraction, me) else None
+            )
+            pending = (
+                None
+                if retraction_to_relay is None
+                else PendingRelay(retraction_to_relay, record.item, record.audience)
+            )
+            outdated.append(OutdatedRelay(record.id, record.audience, pending))
+            if len(outdated) == limit:
                 break
-    return found
+    return outdated
 
 
-def is_passed_on(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
+def is_relayed_by_user(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
     """Tell whether the user relays a record."""
     row = db.execute(
         "SELECT 1 FROM record AS said JOIN record AS passed ON passed.inner = said.rowid"
@@ -137,56 +143,56 @@ def is_passed_on(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
     return row is not None
 
 
-def name_passed_on(db: sqlite3.Connection, author: AuthorId) -> str | None:
+def relayed_name_of(db: sqlite3.Connection, author: AuthorId) -> str | None:
     """Return the claimed name last relayed with a person's remarks."""
     rows = db.execute(
         "SELECT passed.block FROM record AS said CROSS JOIN record AS passed ON passed.inner = said.rowid"
         " WHERE said.author = ? AND passed.kind = ? ORDER BY passed.time DESC, passed.id DESC",
         (author, KIND),
     )
-    relayed = (open_relayed(decoded(block), is_verified=True) for (block,) in rows)
-    return next((one.name for one in relayed if one is not None and one.name is not None), None)
+    relays = (open_relayed(decode_stored(block), is_verified=True) for (block,) in rows)
+    return next((relay.name for relay in relays if relay is not None and relay.name is not None), None)
 
 
-def passed_on_by(db: sqlite3.Connection, rowid: int) -> set[AuthorId]:
+def relayers_of(db: sqlite3.Connection, rowid: int) -> set[AuthorId]:
     """Return a remark's relayers."""
     rows = db.execute("SELECT author FROM record WHERE inner = ? AND kind = ?", (rowid, KIND))
     return {AuthorId(author) for (author,) in rows}
 
 
-def vouching_for(db: sqlite3.Connection, remark: Record) -> Sequence[Record]:
+def supporting_records(db: sqlite3.Connection, remark: Record) -> Sequence[Record]:
     """Return the device records to relay with a remark, and its author's profile if it fits."""
-    profile = current(db, remark.author, "profile")
+    profile = current_record(db, remark.author, "profile")
     if profile is not None:
-        others = _with_devices(db, remark, profile.record)
-        size = sum(len(one.block) for one in (remark, *others))
+        records = _with_device_records(db, remark, profile.record)
+        size = sum(len(record.block) for record in (remark, *records))
         if size + _ENVELOPE_BYTES <= INNER_BYTES:
-            return others
-    return _with_devices(db, remark)
+            return records
+    return _with_device_records(db, remark)
 
 
-def _with_devices(db: sqlite3.Connection, remark: Record, *others: Record) -> Sequence[Record]:
-    devices = dict.fromkeys(one.by for one in (remark, *others))
+def _with_device_records(db: sqlite3.Connection, remark: Record, *others: Record) -> Sequence[Record]:
+    devices = dict.fromkeys(record.by for record in (remark, *others))
     blocks = [block for device in devices if (block := device_block(db, device)) is not None]
-    return (*map(decoded, blocks), *others)
+    return (*map(decode_stored, blocks), *others)
 
 
-def _taken_back(db: sqlite3.Connection, record: Record) -> Record | None:
+def _retraction_of_remark(db: sqlite3.Connection, record: Record) -> Record | None:
     """Find the retraction of a relayed remark."""
     relayed = open_relayed(record, is_verified=True)
     if relayed is None or isinstance(relayed.remark.body, Retraction):
         return None
     remark = relayed.remark
-    by = remark_retraction(db, remark) or retraction_against(db, remark.item_id, remark.author)
-    held = None if by is None else get(db, by)
-    return None if held is None else held.record
+    retraction_id = remark_retraction(db, remark) or retraction_against(db, remark.item_id, remark.author)
+    retraction = None if retraction_id is None else get_record(db, retraction_id)
+    return None if retraction is None else retraction.record
 
 
-def _carries_void(db: sqlite3.Connection, record: Record) -> bool:
+def _carries_void_remark(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a relayed remark is void. Its readers may never hear of the device's removal."""
     relayed = open_relayed(record, is_verified=True)
     return relayed is not None and is_void(db, relayed.remark)
 
 
-def _is_for(retraction: Record, me: AuthorId) -> bool:
+def _is_addressed_to(retraction: Record, me: AuthorId) -> bool:
     return retraction.audience == circle_of_one(me) and retraction.author != me

@@ -30,31 +30,31 @@ from pknd.storage.store.records.lookup import (
     IN_CIRCLE,
     NO_HIDDEN_LEAD,
     StoredRecord,
-    decoded,
-    get_row,
-    held_of_row,
+    decode_stored,
+    get_by_rowid,
+    stored_from_row,
 )
 from pknd.storage.store.records.recognised import reindex_words
-from pknd.storage.store.settings import COPY_NAME, ENCLOSED, OWNER
+from pknd.storage.store.settings import COPY_NAME, ENCLOSURE_ITEM, OWNER
 
-REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
+IS_REMARK = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, which must match their partial index."""
-_SAID = ", ".join(f"'{kind}'" for kind in sorted(ABOUT_OR_RELAYED_KINDS))
+_REMARK_OR_RELAY_KINDS = ", ".join(f"'{kind}'" for kind in sorted(ABOUT_OR_RELAYED_KINDS))
 # CROSS fixes the join order. The reverse would read all the author's remarks.
-_REPLACED = (
+_IS_REPLACED = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
     " WHERE replaced.old = record.id AND later.author = record.author AND later.kind = record.kind"
     " AND later.understood)"
 )
-COUNTS = "time <= :latest AND (expires IS NULL OR expires > :now)"
+IS_RATING_CURRENT = "time <= :latest AND (expires IS NULL OR expires > :now)"
 """SQL for ratings of table `rating` that count at an instant."""
-_TIMELY = (
+_IS_CURRENT_AND_UNBLOCKED = (
     "record.time <= :latest AND (record.expires IS NULL OR record.expires > :now)"
     " AND NOT EXISTS (SELECT 1 FROM person WHERE person.author = record.author AND trust = 'blocked')"
 )
 
 
-def name_of(remark: Record) -> Cid:
+def first_version_id(remark: Record) -> Cid:
     """Return the id of a remark's first version, which names all versions."""
     return remark.replaces[0] if remark.replaces else remark.id
 
@@ -70,11 +70,11 @@ def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
             [(tag.casefold(), rowid) for tag in remark.body.tags],
         )
-    remember_carried(db, remark)
+    remember_copy_or_enclosure(db, remark)
     refresh_remarks(db, remark)
 
 
-def remember_carried(db: sqlite3.Connection, remark: Record) -> None:
+def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
     """Remember an own comment that is a copy or has an enclosure. A later absence then means its deletion."""
     comment, original = remark.body, original_of(remark)
     if not isinstance(comment, Comment) or not (comment.encloses or original):
@@ -82,9 +82,9 @@ def remember_carried(db: sqlite3.Connection, remark: Record) -> None:
     if remark.author != OWNER.get(db):
         return
     if comment.encloses:
-        ENCLOSED.of(comment.encloses).put(db, remark.item_id)
+        ENCLOSURE_ITEM.of(comment.encloses).put(db, remark.item_id)
     if original:
-        COPY_NAME.of(remark.item_id, original).put(db, name_of(remark))
+        COPY_NAME.of(remark.item_id, original).put(db, first_version_id(remark))
 
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
@@ -94,126 +94,132 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
     if remark.kind == "comment":
         ids = (remark.id, *remark.replaces)
         rows = db.execute(
-            f"SELECT rowid, shown, understood AND NOT {_REPLACED}, iif(mark NOT NULL, block, NULL)"  # noqa: S608
+            f"SELECT rowid, shown, understood AND NOT {_IS_REPLACED}, iif(mark NOT NULL, block, NULL)"  # noqa: S608
             f" FROM record WHERE id IN ({','.join('?' * len(ids))}) AND author = ? AND kind = 'comment'",
             (*ids, remark.author),
         ).fetchall()
         changed = [
-            (rowid, counts)
-            for rowid, shown, counts, block in rows
-            if bool(shown) != bool(counts) and not (counts and block and is_never_shown(decoded(block)))
+            (rowid, is_effective)
+            for rowid, shown, is_effective, block in rows
+            if bool(shown) != bool(is_effective)
+            and not (is_effective and block and is_never_shown(decode_stored(block)))
         ]
     else:
         group = (remark.item, remark.kind, remark.author)
-        of_group = f"SELECT rowid FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608
-        before = db.execute(f"{of_group} AND shown", group).fetchall()
-        now = db.execute(
-            f"{of_group} AND understood AND NOT {_REPLACED} ORDER BY time DESC, id DESC LIMIT 1", group
+        group_query = f"SELECT rowid FROM record WHERE item = ? AND kind = ? AND author = ? AND {IS_REMARK}"  # noqa: S608
+        shown_before = db.execute(f"{group_query} AND shown", group).fetchall()
+        shown_now = db.execute(
+            f"{group_query} AND understood AND NOT {_IS_REPLACED} ORDER BY time DESC, id DESC LIMIT 1", group
         ).fetchall()
-        changed = [(rowid, False) for (rowid,) in before if (rowid,) not in now]
-        changed += [(rowid, True) for (rowid,) in now if (rowid,) not in before]
-    for rowid, counts in changed:
-        db.execute("UPDATE record SET shown = ? WHERE rowid = ?", (bool(counts), rowid))
+        changed = [(rowid, False) for (rowid,) in shown_before if (rowid,) not in shown_now]
+        changed += [(rowid, True) for (rowid,) in shown_now if (rowid,) not in shown_before]
+    for rowid, is_effective in changed:
+        db.execute("UPDATE record SET shown = ? WHERE rowid = ?", (bool(is_effective), rowid))
         if remark.kind == "rating":
-            _note_rating(db, rowid, counts=bool(counts))
+            _update_rating_table(db, rowid, is_effective=bool(is_effective))
 
 
-def _note_rating(db: sqlite3.Connection, rowid: int, *, counts: bool) -> None:
+def _update_rating_table(db: sqlite3.Connection, rowid: int, *, is_effective: bool) -> None:
     """Mirror counting ratings in table `rating`, for bulk reads."""
-    held = get_row(db, rowid) if counts else None
-    if held is None:
+    rating = get_by_rowid(db, rowid) if is_effective else None
+    if rating is None:
         db.execute("DELETE FROM rating WHERE record = ?", (rowid,))
-    elif isinstance(held.record.body, Rating):
+    elif isinstance(rating.record.body, Rating):
         db.execute(
             "INSERT INTO rating (record, item, author, time, expires, value) VALUES (?, ?, ?, ?, ?, ?)",
             (
                 rowid,
-                held.record.item,
-                held.record.author,
-                held.record.time,
-                held.record.expires,
-                held.record.body.value,
+                rating.record.item,
+                rating.record.author,
+                rating.record.time,
+                rating.record.expires,
+                rating.record.body.value,
             ),
         )
 
 
-def remarks_named(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
+def find_remark_versions(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
     """Find row, id and kind of an author's remark or relay, and of the versions that replace it."""
     rows = db.execute(
-        f"SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN ({_SAID}) AND rowid IN"  # noqa: S608
+        "SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN "
+        f"({_REMARK_OR_RELAY_KINDS}) AND rowid IN"  # noqa: S608
         " (SELECT rowid FROM record WHERE id = ? UNION ALL SELECT record FROM replaced WHERE old = ?)",
         (author, cid, cid),
     )
-    return [(rowid, Cid(found), kind) for rowid, found, kind in rows]
+    return [(rowid, Cid(remark_id), kind) for rowid, remark_id, kind in rows]
 
 
-def edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredRecord | None:
+def find_edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredRecord | None:
     """Find the only comment whose first version has an id in a range, also without that version."""
     rows = db.execute(
         "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
         " WHERE old >= ? AND old <= ? AND kind = 'comment' AND shown LIMIT 2",
         (low, high),
     ).fetchall()
-    return get_row(db, rows[0][0]) if len(rows) == 1 else None
+    return get_by_rowid(db, rows[0][0]) if len(rows) == 1 else None
 
 
-def current_remark(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
+def current_remark(db: sqlite3.Connection, remark: StoredRecord) -> StoredRecord:
     """Return the current version of a remark."""
-    named = remarks_named(db, name_of(held.record), held.record.author)
-    found = [one for rowid, _, _ in named if (one := get_row(db, rowid)) is not None and one.shown]
-    return max(found, key=lambda one: (one.record.time, one.record.id), default=held)
+    rows = find_remark_versions(db, first_version_id(remark.record), remark.record.author)
+    versions = [
+        version for rowid, _, _ in rows if (version := get_by_rowid(db, rowid)) is not None and version.shown
+    ]
+    return max(versions, key=lambda version: (version.record.time, version.record.id), default=remark)
 
 
-def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[StoredRecord]:
+def remarks_by_author(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[StoredRecord]:
     """List all held versions of an author's remarks of a kind on an item, newest first."""
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND author = ? AND {IS_REMARK}"  # noqa: S608
         " AND understood ORDER BY shown DESC, time DESC, id DESC",
         (item, kind, author),
     )
-    return [held_of_row(row) for row in rows]
+    return [stored_from_row(row) for row in rows]
 
 
 @value_class
 class Remarks:
     """The remarks that count for an item, oldest first.
 
-    Taggings and ratings are by the user, near people and circle members. `rated` is the ratings' (count,
-    sum). `ratings` has the latest (author, value) pairs, newest first.
+    Taggings and ratings are by the user, near people and circle members. `rating_totals` is the ratings'
+    (count, sum). `ratings` has the latest (author, value) pairs, newest first.
     """
 
     comments: tuple[StoredRecord, ...]
     shares: tuple[StoredRecord, ...]
     taggings: tuple[StoredRecord, ...]
-    rated: tuple[int, int]
+    rating_totals: tuple[int, int]
     ratings: tuple[tuple[AuthorId, int], ...]
 
 
-def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, comments: bool = True) -> Remarks:
-    """Read the remarks on an item, with or without its `comments`; `now` in ms since 1970."""
+def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bool = True) -> Remarks:
+    """Read the remarks on an item, with or without its `with_comments`; `now` in ms since 1970."""
     values = {"item": item, "now": now, "latest": now + MAX_AHEAD_MS}
 
-    def held(kind: str, condition: str = "1") -> tuple[StoredRecord, ...]:
+    def read_kind(kind: str, condition: str = "1") -> tuple[StoredRecord, ...]:
         rows = db.execute(
-            f"SELECT {COLUMNS} FROM record WHERE item = :item AND kind = '{kind}' AND {REMARKS} AND shown"  # noqa: S608
-            f" AND {_TIMELY} AND {condition} ORDER BY time, id",
+            f"SELECT {COLUMNS} FROM record WHERE item = :item AND kind = '{kind}' AND {IS_REMARK} AND shown"  # noqa: S608
+            f" AND {_IS_CURRENT_AND_UNBLOCKED} AND {condition} ORDER BY time, id",
             values,
         )
-        return tuple(map(held_of_row, rows))
+        return tuple(map(stored_from_row, rows))
 
-    near = (
-        f"FROM rating WHERE item = :item AND {COUNTS} AND ({BY_NEAR.replace('record.', 'rating.')}"  # noqa: S608
+    from_known_ratings = (
+        f"FROM rating WHERE item = :item AND {IS_RATING_CURRENT} AND ({BY_NEAR.replace('record.', 'rating.')}"  # noqa: S608
         f" OR (SELECT {IN_CIRCLE} FROM record WHERE record.rowid = rating.record))"
     )
-    count, total = db.execute(f"SELECT count(*), coalesce(sum(value), 0) {near}", values).fetchone()
+    count, total = db.execute(
+        f"SELECT count(*), coalesce(sum(value), 0) {from_known_ratings}", values
+    ).fetchone()
     ratings = db.execute(
-        f"SELECT author, value {near} ORDER BY time DESC, author LIMIT :most",
+        f"SELECT author, value {from_known_ratings} ORDER BY time DESC, author LIMIT :most",
         {**values, "most": MAX_RATINGS_BY},
     ).fetchall()
     return Remarks(
-        held("comment", NO_HIDDEN_LEAD) if comments else (),
-        held("share", NO_HIDDEN_LEAD),
-        held("tagging", BY_KNOWN),
+        read_kind("comment", NO_HIDDEN_LEAD) if with_comments else (),
+        read_kind("share", NO_HIDDEN_LEAD),
+        read_kind("tagging", BY_KNOWN),
         (count, total),
         tuple((AuthorId(author), value) for author, value in ratings),
     )
@@ -221,9 +227,9 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, comments: bool = 
 
 def times_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, int]:
     """Map held records to their claimed times."""
-    found = {}
+    times = {}
     for cid in ids:
         row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()
         if row is not None:
-            found[cid] = int(row[0])
-    return found
+            times[cid] = int(row[0])
+    return times

@@ -10,12 +10,12 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.values import value_class
-from pknd.storage.store.engine.erasure import IN_FILE, file_unneeded
+from pknd.storage.store.engine.erasure import IN_FILE, schedule_file_deletion
 from pknd.storage.store.index.index import remove_document
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.places import pictures_attached_by
 from pknd.storage.store.records.remarks import refresh_remarks
-from pknd.storage.store.records.sums import PeriodRow, take_from_sum
+from pknd.storage.store.records.sums import PeriodRow, subtract_from_sum
 from pknd.storage.store.records.versions import refresh_item
 
 
@@ -33,10 +33,10 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
     items: set[bytes] = set()
     remarks: list[Record] = []
     for rowid in rowids:
-        parts = _parts(db, rowid)
-        removed += bool(parts)
-        for part in parts:
-            _remove(db, part, blocks, items, remarks)
+        related_rowids = _rows_to_remove(db, rowid)
+        removed += bool(related_rowids)
+        for related_rowid in related_rowids:
+            _remove_row(db, related_rowid, blocks, items, remarks)
     drop_unused_blocks(db, blocks)
     for item in sorted(items):
         refresh_item(db, Cid(item))
@@ -61,7 +61,7 @@ def drop_payload(db: sqlite3.Connection, rowid: int) -> int:
     return drop_unused_blocks(db, blocks)
 
 
-def _parts(db: sqlite3.Connection, rowid: int) -> list[int]:
+def _rows_to_remove(db: sqlite3.Connection, rowid: int) -> list[int]:
     """List a row with its sealed wrappers and unshared inner rows, outermost first.
 
     A `relayed` wrapper belongs to its own author, and outlasts its remark.
@@ -70,23 +70,25 @@ def _parts(db: sqlite3.Connection, rowid: int) -> list[int]:
     if row is None:
         return []
     sealed = db.execute("SELECT rowid FROM record WHERE inner = ? AND kind = 'sealed'", (rowid,))
-    parts = [*(outer for (outer,) in sealed), rowid]
+    rowids = [*(outer for (outer,) in sealed), rowid]
     while (inner := row[0]) is not None:
-        others = db.execute("SELECT 1 FROM record WHERE inner = ? AND rowid <> ? LIMIT 1", (inner, parts[-1]))
-        if others.fetchone() is not None:
+        other_wrappers = db.execute(
+            "SELECT 1 FROM record WHERE inner = ? AND rowid <> ? LIMIT 1", (inner, rowids[-1])
+        )
+        if other_wrappers.fetchone() is not None:
             break
-        parts.append(inner)
+        rowids.append(inner)
         row = db.execute("SELECT inner FROM record WHERE rowid = ?", (inner,)).fetchone()
-    return parts
+    return rowids
 
 
-def _remove(
+def _remove_row(
     db: sqlite3.Connection, rowid: int, blocks: set[bytes], items: set[bytes], remarks: list[Record]
 ) -> None:
-    held = get_row(db, rowid)
-    if held is None:
+    stored = get_by_rowid(db, rowid)
+    if stored is None:
         return
-    record = held.record
+    record = stored.record
     if record.is_item:
         remove_document(db, rowid)
         items.update([record.item_id], pictures_attached_by(db, rowid))
@@ -95,9 +97,9 @@ def _remove(
         items.add(record.item)
     elif record.kind in ABOUT_KINDS:
         remarks.append(record)
-    wire, period = db.execute("SELECT wire, period FROM record WHERE rowid = ?", (rowid,)).fetchone()
-    if wire:
-        take_from_sum(db, PeriodRow(held.scope, record.author, period), record.id, len(record.block))
+    is_synced, period = db.execute("SELECT wire, period FROM record WHERE rowid = ?", (rowid,)).fetchone()
+    if is_synced:
+        subtract_from_sum(db, PeriodRow(stored.scope, record.author, period), record.id, len(record.block))
     # Any remaining wrapper is a `relayed` record.
     db.execute("UPDATE record SET inner = NULL WHERE inner = ?", (rowid,))
     db.execute("DELETE FROM record WHERE rowid = ?", (rowid,))
@@ -115,7 +117,7 @@ def drop_unused_blocks(db: sqlite3.Connection, blocks: set[bytes]) -> int:
         freed += 0 if row[1] is not None else row[2]
         db.execute("DELETE FROM block WHERE cid = ?", (cid,))
         if row[0] == IN_FILE:
-            file_unneeded(db, cid)
+            schedule_file_deletion(db, cid)
         if row[1] is not None:
             db.execute(
                 "DELETE FROM own_file WHERE rowid = ?1"

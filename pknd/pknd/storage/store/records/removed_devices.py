@@ -16,13 +16,13 @@ def removed_devices(db: sqlite3.Connection) -> frozenset[tuple[AuthorId, DeviceI
 
 def removed_at(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> int | None:
     """Return a device's last removal time, in ms since 1970."""
-    found: int | None = db.execute(
+    time: int | None = db.execute(
         "SELECT max(time) FROM device_retraction WHERE author = ? AND device = ?", (author, device)
     ).fetchone()[0]
-    return found
+    return time
 
 
-def is_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
+def is_removal_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
     """Tell whether a removal has all its parts."""
     row = db.execute(
         "SELECT 1 FROM device_retraction WHERE author = ? AND device = ?"
@@ -32,7 +32,7 @@ def is_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> b
     return row is not None
 
 
-def is_listed(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
+def is_listed_as_valid(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
     """Whether a retraction of its device, or its author's departure, names a record or the one around it."""
     row = db.execute(
         "SELECT 1 FROM remaining_record CROSS JOIN device_retraction ON record = retraction"
@@ -45,10 +45,10 @@ def is_listed(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = No
 
 def is_void(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether its device's removal invalidates a record."""
-    return is_complete(db, record.author, record.by) and not is_listed(db, record)
+    return is_removal_complete(db, record.author, record.by) and not is_listed_as_valid(db, record)
 
 
-def remaining_ids(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> set[Cid]:
+def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> set[Cid]:
     rows = db.execute(
         "SELECT id FROM device_retraction JOIN remaining_record ON retraction = record"
         " WHERE author = ? AND device = ?",

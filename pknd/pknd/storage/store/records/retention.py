@@ -9,16 +9,16 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.quotas import Quota, QuotaEntry
 from pkn_protocol.trust.quotas import floor_of as lowest_that_fits
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.floors import Floor, raise_author_floor
 from pknd.storage.store.records.removal import drop_payload
-from pknd.storage.store.records.sums import held_of
+from pknd.storage.store.records.sums import quota_usage_of
 
 BEYOND_HORIZON = 4
 """The distance assigned to strangers."""
 
 
 @value_class
-class Usage:
+class DiskUsage:
     """Bytes on disk for the user's records and blocks, and for the rest."""
 
     own: int
@@ -30,27 +30,27 @@ class Stranger:
     """An author beyond the horizon, with their last record or contact (ms) and bytes held."""
 
     author: AuthorId
-    seen: int
+    last_seen: int
     bytes: int
     is_involved: bool
     """They sealed something for the user, or a known person wrote on or linked to an item of theirs."""
 
 
-def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
+def disk_usage(db: sqlite3.Connection, me: AuthorId) -> DiskUsage:
     """Measure disk usage, excluding files that are referenced in place."""
-    own = bytes_of(db, me)
-    return Usage(own, max(0, _disk_bytes(db) - own))
+    own = bytes_of_author(db, me)
+    return DiskUsage(own, max(0, _disk_bytes(db) - own))
 
 
 def index_bytes(db: sqlite3.Connection) -> int:
     """Measure what the home takes beyond its records and blocks."""
-    [stored] = db.execute("SELECT coalesce(sum(bytes), 0) FROM author_total").fetchone()
-    return max(0, _disk_bytes(db) - int(stored))
+    [content_bytes] = db.execute("SELECT coalesce(sum(bytes), 0) FROM author_total").fetchone()
+    return max(0, _disk_bytes(db) - int(content_bytes))
 
 
 def _disk_bytes(db: sqlite3.Connection) -> int:
-    [files] = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()
-    return database_bytes(db) + int(files)
+    [file_bytes] = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()
+    return database_bytes(db) + int(file_bytes)
 
 
 def database_bytes(db: sqlite3.Connection) -> int:
@@ -61,20 +61,22 @@ def database_bytes(db: sqlite3.Connection) -> int:
     return int((pages - free) * size)
 
 
-def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
+def bytes_of_author(db: sqlite3.Connection, author: AuthorId) -> int:
     """Sum the sizes of an author's records and held blocks."""
     row = db.execute("SELECT bytes FROM author_total WHERE author = ?", (author,)).fetchone()
     return 0 if row is None else int(row[0])
 
 
-def strangers(
+def strangers_to_evict(
     db: sqlite3.Connection,
     known: Collection[AuthorId],
-    marks: Mapping[AuthorId, int],
+    mark_bytes: Mapping[AuthorId, int],
     *,
-    without: Collection[AuthorId] = (),
+    excluded: Collection[AuthorId] = (),
 ) -> list[Stranger]:
-    """List authors with records or `marks`, in eviction order. The `known` and those `without` are left out.
+    """List authors with records or `mark_bytes`, in eviction order.
+
+    The `known` and those `excluded` are left out.
 
     A relayed remark counts for its relayer, not its author.
     """
@@ -83,22 +85,26 @@ def strangers(
         " coalesce((SELECT max(last_seen) FROM peer WHERE peer.author = record.author), 0)"
         " FROM record WHERE wire AND author = ? GROUP BY author"
     )
-    spared = {*known, *without}
+    spared = {*known, *excluded}
     others = [author for (author,) in db.execute("SELECT author FROM author_total") if author not in spared]
     rows = (row for author in others for row in db.execute(query, (author,)))
-    held = {author: (max(received, met), size) for author, received, size, met in rows}
-    confirmed = dict(db.execute("SELECT author, max(confirmed) FROM supplied WHERE opened GROUP BY author"))
-    found = [
+    activity = {author: (max(received, last_contact), size) for author, received, size, last_contact in rows}
+    last_confirmed = dict(
+        db.execute("SELECT author, max(confirmed) FROM supplied WHERE opened GROUP BY author")
+    )
+    candidates = [
         Stranger(
             author,
-            max(seen, confirmed.get(author, 0)),
-            size + marks.get(author, 0),
+            max(last_seen, last_confirmed.get(author, 0)),
+            size + mark_bytes.get(author, 0),
             _is_involved(db, author, known),
         )
-        for author, (seen, size) in (dict.fromkeys(marks, (0, 0)) | held).items()
+        for author, (last_seen, size) in (dict.fromkeys(mark_bytes, (0, 0)) | activity).items()
         if author not in spared
     ]
-    return sorted(found, key=lambda stranger: (stranger.is_involved, stranger.seen, stranger.author))
+    return sorted(
+        candidates, key=lambda stranger: (stranger.is_involved, stranger.last_seen, stranger.author)
+    )
 
 
 def _is_involved(db: sqlite3.Connection, author: AuthorId, known: Collection[AuthorId]) -> bool:
@@ -134,12 +140,12 @@ def drop_payloads(
     return freed
 
 
-def halve_records(db: sqlite3.Connection, author: AuthorId) -> int:
+def delete_older_half(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete the older half of an author's records by bytes, and count them."""
-    return cut_records(db, author, Quota(held_of(db, author).bytes // 2))
+    return trim_to_quota(db, author, Quota(quota_usage_of(db, author).bytes // 2))
 
 
-def cut_records(db: sqlite3.Connection, author: AuthorId, quota: Quota) -> int:
+def trim_to_quota(db: sqlite3.Connection, author: AuthorId, quota: Quota) -> int:
     """Keep the newest of an author's records that fit into a quota; how many went."""
     rows = db.execute(
         "SELECT time, id, length(block) FROM record WHERE author = ? AND wire AND period <> 0"
@@ -148,26 +154,27 @@ def cut_records(db: sqlite3.Connection, author: AuthorId, quota: Quota) -> int:
     ).fetchall()
     entries = [QuotaEntry(time, Cid(cid), size) for time, cid, size in rows]
     floor = lowest_that_fits(entries, quota)
-    return 0 if floor is None else forget_below(db, author, Floor(*floor)).records
+    return 0 if floor is None else raise_author_floor(db, author, Floor(*floor)).records
 
 
 def lift_floors(
-    db: sqlite3.Connection, quota: Callable[[AuthorId], Quota | None], *, without: Collection[AuthorId] = ()
+    db: sqlite3.Connection,
+    quota_of: Callable[[AuthorId], Quota | None],
+    *,
+    excluded: Collection[AuthorId] = (),
 ) -> bool:
     """Remove the floors of authors below half their quota, as after new trust. Tell whether any was."""
     lifted = []
     for (author,) in db.execute("SELECT author FROM floor").fetchall():
-        if author in without:
+        if author in excluded:
             continue
-        allowed = quota(AuthorId(author))
+        quota = quota_of(AuthorId(author))
         count, size = db.execute(
             "SELECT count(*), coalesce(sum(length(block)), 0) FROM record"
             " WHERE author = ? AND wire AND period <> 0",
             (author,),
         ).fetchone()
-        if allowed is None or (
-            2 * size < allowed.bytes and (allowed.records is None or 2 * count < allowed.records)
-        ):
+        if quota is None or (2 * size < quota.bytes and (quota.records is None or 2 * count < quota.records)):
             lifted.append((author,))
     db.executemany("DELETE FROM floor WHERE author = ?", lifted)
     return bool(lifted)

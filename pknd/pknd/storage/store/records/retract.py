@@ -14,17 +14,17 @@ from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS, open_relayed
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.rosters import name_in
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.former_members import waiting_retraction
-from pknd.storage.store.records.hidden import hidden_of_rows
-from pknd.storage.store.records.kept import save_before_retraction, save_signatures
+from pknd.storage.store.records.hidden_comments import hidden_records_of_rows
 from pknd.storage.store.records.kept_copies import forget_copy
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.kept_records import save_before_retraction, save_signatures
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.owners import proven_owner
-from pknd.storage.store.records.remarks import remarks_named
+from pknd.storage.store.records.remarks import find_remark_versions
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import refresh_stale
+from pknd.storage.store.records.versions import refresh_stale_items
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -69,40 +69,47 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
     deletes all versions by the retraction's author.
     """
     state = state_of(db, item)
-    is_claimed = state.circle is not None and (state.circle, state.owner) == (
+    is_claimed_owner = state.circle is not None and (state.circle, state.owner) == (
         retraction.audience,
         retraction.author,
     )
-    owner = is_claimed or proven_owner(db, item) == retraction.author
+    is_owner = is_claimed_owner or proven_owner(db, item) == retraction.author
     db.execute(
         "INSERT INTO retracted (item, author, retraction, owner) VALUES (?, ?, ?, ?)"
         " ON CONFLICT (item, author) DO UPDATE SET owner = max(owner, excluded.owner)",
-        (item, retraction.author, retraction.id, owner),
+        (item, retraction.author, retraction.id, is_owner),
     )
     if OWNER.get(db) == retraction.author:
         rows = db.execute(
             "SELECT rowid FROM record WHERE item = ? AND kind <> 'retraction'", (item,)
         ).fetchall()
-        note_erased(db, retraction, [row[0] for row in rows + remarks_named(db, item, retraction.author)])
-    return _delete(db, item, retraction.author, retraction.id, owner=owner)
+        remember_erased_records(
+            db, retraction, [row[0] for row in rows + find_remark_versions(db, item, retraction.author)]
+        )
+    return _delete_retracted(db, item, retraction.author, retraction.id, is_owner=is_owner)
 
 
 def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
     """Lift a deleted retraction's ban, unless its author has written another."""
-    other = db.execute(
+    other_id = db.execute(
         "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood",
         (retraction.item, retraction.author),
     ).fetchone()[0]
-    said = (retraction.item, retraction.id)
-    if other is None:
-        db.execute("DELETE FROM retracted WHERE item = ? AND retraction = ?", said)
+    item_and_retraction = (retraction.item, retraction.id)
+    if other_id is None:
+        db.execute("DELETE FROM retracted WHERE item = ? AND retraction = ?", item_and_retraction)
         db.execute("DELETE FROM retracted_record WHERE retraction = ?", (retraction.id,))
     else:
-        db.execute("UPDATE retracted SET retraction = ? WHERE item = ? AND retraction = ?", (other, *said))
-        db.execute("UPDATE retracted_record SET retraction = ? WHERE retraction = ?", (other, retraction.id))
+        db.execute(
+            "UPDATE retracted SET retraction = ? WHERE item = ? AND retraction = ?",
+            (other_id, *item_and_retraction),
+        )
+        db.execute(
+            "UPDATE retracted_record SET retraction = ? WHERE retraction = ?", (other_id, retraction.id)
+        )
 
 
-def note_erased(db: sqlite3.Connection, retraction: Record, rows: list[int]) -> None:
+def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: list[int]) -> None:
     """Remember the user's records that their own device retracts, with their sealed wrappers.
 
     If a thief did it, the device's removal must list them so that they can be restored.
@@ -110,87 +117,90 @@ def note_erased(db: sqlite3.Connection, retraction: Record, rows: list[int]) -> 
     db.executemany(
         "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
         " FROM record WHERE (rowid = ?2 OR inner = ?2) AND signer = ?3",
-        [(retraction.id, row, retraction.by) for row in rows],
+        [(retraction.id, row, retraction.by) for row in rowids],
     )
 
 
-def owner_has_come(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:
+def extend_to_all_versions(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:
     """Extend a retraction to all versions, once the first version proves its author the owner."""
     changed = db.execute(
         "UPDATE retracted SET owner = 1 WHERE item = ? AND author = ? AND NOT owner", (item, author)
     ).rowcount
     if changed:
-        by = db.execute(
+        retraction_id = db.execute(
             "SELECT retraction FROM retracted WHERE item = ? AND author = ?", (item, author)
         ).fetchone()[0]
-        _delete(db, item, author, Cid(by), owner=True)
+        _delete_retracted(db, item, author, Cid(retraction_id), is_owner=True)
 
 
-def doubt_other_owners(db: sqlite3.Connection, first: Record) -> None:
+def revoke_false_ownership(db: sqlite3.Connection, first_version: Record) -> None:
     """Narrow the retractions whose authors only claimed to own an item, once its first version has come."""
     query = "UPDATE retracted SET owner = 0 WHERE item = ? AND owner AND author <> ? RETURNING retraction"
-    doubted = db.execute(query, (first.id, first.author)).fetchall()
-    db.executemany("DELETE FROM retracted_record WHERE retraction = ?", doubted)
+    retraction_ids = db.execute(query, (first_version.id, first_version.author)).fetchall()
+    db.executemany("DELETE FROM retracted_record WHERE retraction = ?", retraction_ids)
 
 
-def obey_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
+def accept_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
     """Extend a retraction to all versions, once a circle's version or drop names its author as the owner."""
     body, item = record.body, record.item_id
-    claim = (
+    claimed_owner = (
         body.owner
         if isinstance(body, Item)
         else read_drop(record).claimed_owner
         if record.kind == DROP
         else None
     )
-    if claim is None or not record.understood or name_in(record.audience or "") is None:
+    if claimed_owner is None or not record.understood or name_in(record.audience or "") is None:
         return
-    waiting = db.execute(
+    pending_retraction = db.execute(
         "SELECT 1 FROM retracted CROSS JOIN record ON id = retraction"
         " WHERE retracted.item = ? AND retracted.author = ? AND NOT owner AND audience = ?",
-        (item, claim, record.audience),
+        (item, claimed_owner, record.audience),
     ).fetchone()
-    if waiting is not None:
-        refresh_stale(db)
-        if (state := state_of(db, item)).owner in (None, claim) and (
+    if pending_retraction is not None:
+        refresh_stale_items(db)
+        if (state := state_of(db, item)).owner in (None, claimed_owner) and (
             not state.heads or state.circle == record.audience
         ):
-            owner_has_come(db, item, claim)
+            extend_to_all_versions(db, item, claimed_owner)
 
 
-def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, owner: bool) -> Removal:
-    if (retraction := get(db, by)) is not None:
-        save_before_retraction(db, retraction.record, is_by_owner=owner)
+def _delete_retracted(
+    db: sqlite3.Connection, item: Cid, author: AuthorId, retraction_id: Cid, *, is_owner: bool
+) -> Removal:
+    if (retraction := get_record(db, retraction_id)) is not None:
+        save_before_retraction(db, retraction.record, is_by_owner=is_owner)
     rows = db.execute(
         "SELECT rowid, id, kind FROM record WHERE item = ? AND kind <> 'retraction' AND (author = ? OR ?)",
-        (item, author, owner),
+        (item, author, is_owner),
     ).fetchall()
     if retraction is not None:
         save_signatures(db, retraction.record, {row for row, _, _ in rows})
-    remarks = remarks_named(db, item, author)
+    remarks = find_remark_versions(db, item, author)
     rows += remarks + [
-        (one.rowid, one.record.id, HIDDEN) for one in hidden_of_rows(db, [row[0] for row in remarks])
+        (hidden_record.rowid, hidden_record.record.id, HIDDEN)
+        for hidden_record in hidden_records_of_rows(db, [row[0] for row in remarks])
     ]
     db.executemany(
         "INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)",
-        [(cid, by) for _, cid, _ in rows],
+        [(cid, retraction_id) for _, cid, _ in rows],
     )
     # A member erases their own page, file or comment in a team by a retraction.
-    is_teams = retraction is not None and name_in(retraction.record.audience or "") is not None
-    relayed = {_relayed_author(db, cid) for _, cid, kind in rows if kind == RELAYED}
+    is_in_team = retraction is not None and name_in(retraction.record.audience or "") is not None
+    relayed_authors = {_relayed_author(db, cid) for _, cid, kind in rows if kind == RELAYED}
     # The user's retracted comment leaves this disk only with the relay that carries it.
-    is_own = OWNER.get(db) in {author, *relayed}
+    is_own = OWNER.get(db) in {author, *relayed_authors}
     removal = remove_records(db, [rowid for rowid, _, _ in rows])
-    if owner:
+    if is_owner:
         forget_sources(db, item)
         forget_copy(db, item)
     if any(kind != RECOVERY for _, _, kind in rows):
         # Recovery records are retracted because newer ones replace them, and hold no text.
-        erasure_needed(db, may_wait=not (is_teams or is_own))
+        schedule_erasure(db, may_wait=not (is_in_team or is_own))
     return removal
 
 
 def _relayed_author(db: sqlite3.Connection, relay: Cid) -> AuthorId | None:
-    held = get(db, relay)
-    carried = open_relayed(held.record, is_verified=True) if held else None
-    return carried.remark.author if carried else None
+    stored = get_record(db, relay)
+    relayed = open_relayed(stored.record, is_verified=True) if stored else None
+    return relayed.remark.author if relayed else None

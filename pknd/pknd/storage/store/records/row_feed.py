@@ -17,11 +17,11 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowChange, RowName
 from pkn_protocol.values import value_class
 
-_TRIES = 25
-_PAUSE_SECONDS = 0.004
+_MAX_TRIES = 25
+_RETRY_DELAY_SECONDS = 0.004
 """A commit's fsync takes a few milliseconds, so a retry soon falls between two."""
 
-_NOTES = (
+_TRIGGER_STATEMENTS = (
     "CREATE TEMP TABLE row_before (scope, author, period, count, value, PRIMARY KEY (scope, author, period))",
     # BEFORE INSERT, since OR REPLACE deletes without a trigger. Conditions replace OR IGNORE, which the
     # triggering statement would override.
@@ -45,7 +45,7 @@ _NOTES = (
 
 
 @value_class
-class RowNews:
+class CommittedRowChanges:
     """One commit's changes. `version` counts the commits that changed rows since the store was opened."""
 
     version: int
@@ -57,77 +57,81 @@ class RowFeed:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        for statement in _NOTES:
+        for statement in _TRIGGER_STATEMENTS:
             connection.execute(statement)
         # The last started and finished commits. While they differ, a snapshot's version is uncertain.
-        self._begun = 0
-        self._done = 0
-        self._news: RowNews | None = None
-        self._tell: Callable[[RowNews], None] | None = None
-        self._at: Callable[[], int] = int
+        self._started_version = 0
+        self._committed_version = 0
+        self._pending_changes: CommittedRowChanges | None = None
+        self._notify: Callable[[CommittedRowChanges], None] | None = None
+        self._comparison_time: Callable[[], int] = int
 
-    def watch(self, listener: Callable[[RowNews], None], at: Callable[[], int]) -> None:
-        """Call `listener` in this event loop after each commit that changed rows; `at` gives the
+    def watch(
+        self, listener: Callable[[CommittedRowChanges], None], comparison_time: Callable[[], int]
+    ) -> None:
+        """Call `listener` in this event loop after each commit that changed rows; `comparison_time` gives the
         instant (ms) that comparisons name now."""
         loop = asyncio.get_running_loop()
 
-        def tell(news: RowNews) -> None:
+        def notify(changes: CommittedRowChanges) -> None:
             with contextlib.suppress(RuntimeError):  # a closed loop has no listener
-                loop.call_soon_threadsafe(listener, news)
+                loop.call_soon_threadsafe(listener, changes)
 
-        self._at, self._tell = at, tell
+        self._comparison_time, self._notify = comparison_time, notify
 
     def before_commit(self) -> None:
         """Collect the changes within the transaction. Raises sqlite3.Error."""
         db = self._connection
-        touched = db.execute(
+        changed_rows = db.execute(
             "SELECT b.scope, b.author, b.period, b.count, b.value, coalesce(s.count, 0), s.value"
             " FROM temp.row_before AS b LEFT JOIN main.period_sum AS s"
             " ON (s.scope, s.author, s.period) = (b.scope, b.author, b.period)"
         ).fetchall()
-        if touched:
+        if changed_rows:
             db.execute("DELETE FROM temp.row_before")
-            self._begun += 1
-            if self._tell is not None:
-                at = self._at()
-                self._news = RowNews(self._begun, tuple(_change(db, row, at) for row in touched))
+            self._started_version += 1
+            if self._notify is not None:
+                instant = self._comparison_time()
+                self._pending_changes = CommittedRowChanges(
+                    self._started_version, tuple(_build_row_change(db, row, instant) for row in changed_rows)
+                )
 
     def after_commit(self) -> None:
-        self._done = self._begun
-        news, self._news = self._news, None
-        if news is not None and self._tell is not None:
-            self._tell(news)
+        self._committed_version = self._started_version
+        changes, self._pending_changes = self._pending_changes, None
+        if changes is not None and self._notify is not None:
+            self._notify(changes)
 
-    def failed(self) -> None:
+    def after_rollback(self) -> None:
         """Discard the changes of a rolled-back transaction."""
-        self._begun, self._news = self._done, None
+        self._started_version, self._pending_changes = self._committed_version, None
 
     def version_of(self, db: sqlite3.Connection) -> int | None:
         """Return a snapshot's version, renewing it while that is uncertain. Call this before any read."""
-        for _ in range(_TRIES):
-            done = self._done
+        for _ in range(_MAX_TRIES):
+            version = self._committed_version
             db.execute("SELECT 1 FROM period_sum LIMIT 1").fetchone()
-            if self._begun == done:
-                return done
+            if self._started_version == version:
+                return version
             db.execute("ROLLBACK")
-            time.sleep(_PAUSE_SECONDS)
+            time.sleep(_RETRY_DELAY_SECONDS)
             db.execute("BEGIN")
         return None
 
 
-def _change(
-    db: sqlite3.Connection, row: tuple[bytes, bytes, int, int, bytes | None, int, bytes | None], at: int
+def _build_row_change(
+    db: sqlite3.Connection, row: tuple[bytes, bytes, int, int, bytes | None, int, bytes | None], instant: int
 ) -> RowChange:
-    scope, author, period, old_count, old, new_count, new = row
-    (uneven,) = db.execute(
+    scope, author, period, old_count, old_sum, new_count, new_sum = row
+    (needs_correction,) = db.execute(
         "SELECT EXISTS (SELECT 1 FROM record WHERE wire AND scope = ?1 AND author = ?2 AND period = ?3"
         " AND time > ?4) OR EXISTS (SELECT 1 FROM record WHERE author = ?2 AND expires IS NOT NULL"
         " AND expires <= ?4 AND wire AND scope = ?1 AND period = ?3)",
-        (scope, author, period, at),
+        (scope, author, period, instant),
     ).fetchone()
     return RowChange(
         RowName(scope, AuthorId(author), period),
-        None if old is None else (old_count, sha256(old).digest()),
-        None if new is None else (new_count, sha256(new).digest()),
-        even=not uneven,
+        None if old_sum is None else (old_count, sha256(old_sum).digest()),
+        None if new_sum is None else (new_count, sha256(new_sum).digest()),
+        even=not needs_correction,
     )

@@ -12,23 +12,28 @@ from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
 
 
-def marked(
-    db: sqlite3.Connection, item: Cid, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None
+def marked_comments(
+    db: sqlite3.Connection,
+    item: Cid,
+    mark: str,
+    *,
+    author: AuthorId | None = None,
+    request_id: Cid | None = None,
 ) -> list[StoredRecord]:
-    """List the comments on an item that have a mark. With `naming`, only the answers to that request."""
+    """List the comments on an item that have a mark. With `request_id`, only the answers to that request."""
     index, by_author = ("record_mark", "1") if author is None else ("record_marked", "author = ?2")
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ?1 AND {by_author} AND mark = ?3"  # noqa: S608
         f" AND understood AND (?4 IS NULL OR ?4 IN {NAMED_IDS})",
-        (item, author, mark, naming),
+        (item, author, mark, request_id),
     )
-    return list(map(held_of_row, rows))
+    return list(map(stored_from_row, rows))
 
 
-def asked_items(db: sqlite3.Connection) -> list[Cid]:
+def items_with_read_requests(db: sqlite3.Connection) -> list[Cid]:
     """List the items that may have a request."""
     query = "SELECT DISTINCT item FROM record INDEXED BY record_mark WHERE mark = ?"
     return [Cid(item) for (item,) in db.execute(query, (PLEASE_READ,))]
@@ -37,19 +42,21 @@ def asked_items(db: sqlite3.Connection) -> list[Cid]:
 def device_record(db: sqlite3.Connection, author: AuthorId, device: bytes) -> Record | None:
     """Find the record that joins a device to its person."""
     row = db.execute("SELECT record FROM device WHERE device = ? AND author = ?", (device, author)).fetchone()
-    held = None if row is None else get(db, row[0])
-    return None if held is None else held.record
+    stored = None if row is None else get_record(db, row[0])
+    return None if stored is None else stored.record
 
 
 def sign_offs_on(db: sqlite3.Connection, item: Cid) -> list[SignOff]:
     """List an item's signatures, its approvals that count, and the first records of its requests."""
-    found = (
-        parse_sign_off(one.record) for mark in (READ, APPROVED, PLEASE_READ) for one in marked(db, item, mark)
+    sign_offs = (
+        parse_sign_off(comment.record)
+        for mark in (READ, APPROVED, PLEASE_READ)
+        for comment in marked_comments(db, item, mark)
     )
     return [
-        one
-        for one in filter(None, found)
-        if one.mark == READ
-        or one.starts_request
-        or (one.mark == APPROVED and has_admin_right(db, one.record))
+        sign_off
+        for sign_off in filter(None, sign_offs)
+        if sign_off.mark == READ
+        or sign_off.starts_request
+        or (sign_off.mark == APPROVED and has_admin_right(db, sign_off.record))
     ]

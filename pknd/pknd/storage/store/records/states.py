@@ -9,40 +9,42 @@ import cbor2
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState, Position, TextMerge, TrashSetting
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stored, stored_from_row
 
-OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
+STATE_OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
 """SQL for an item's row, with the record that stands for it."""
-OF_FOUND_ITEMS = f"found CROSS JOIN {OF_ITEM.replace('?', 'column1')}"
+STATE_OF_FOUND_ITEMS = f"found CROSS JOIN {STATE_OF_ITEM.replace('?', 'column1')}"
 """The same for many items, in `select_found`."""
 
 
 def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
     """Read an item's state. An unknown item has no owner and no heads."""
-    row = db.execute(f"SELECT state, iif(state IS NULL, block, NULL) FROM {OF_ITEM}", (item,)).fetchone()  # noqa: S608
+    row = db.execute(
+        f"SELECT state, iif(state IS NULL, block, NULL) FROM {STATE_OF_ITEM}", (item,)
+    ).fetchone()  # noqa: S608
     if row is None:
         return ItemState(item)
-    return initial_state(decoded(row[1])) if row[0] is None else _unpacked(row[0])
+    return initial_state(decode_stored(row[1])) if row[0] is None else _decode_state(row[0])
 
 
 def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
     row = db.execute("SELECT owner, state FROM item_state WHERE item = ?", (item,)).fetchone()
-    return None if row is None else row[0] if row[1] is None else _unpacked(row[1]).owner
+    return None if row is None else row[0] if row[1] is None else _decode_state(row[1]).owner
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
     """Return the head that stands for an item, also in the trash. Without one, return its newest version."""
-    row = db.execute(f"SELECT {COLUMNS} FROM {OF_ITEM}", (item,)).fetchone()  # noqa: S608
-    return held if row is not None and (held := held_of_row(row)).record.is_item else None
+    row = db.execute(f"SELECT {COLUMNS} FROM {STATE_OF_ITEM}", (item,)).fetchone()  # noqa: S608
+    return stored if row is not None and (stored := stored_from_row(row)).record.is_item else None
 
 
-def packed(state: ItemState) -> bytes:
+def encode_state(state: ItemState) -> bytes:
     """Encode the column `state`. A change of `ItemState` needs a migration that refreshes all items."""
     return cbor2.dumps(state)
 
 
-def _unpacked(data: bytes) -> ItemState:
-    state = ItemState(*map(_frozen, cbor2.loads(data)))  # type: ignore[arg-type]
+def _decode_state(data: bytes) -> ItemState:
+    state = ItemState(*map(_lists_to_tuples, cbor2.loads(data)))  # type: ignore[arg-type]
     return state._replace(
         text_merge=TextMerge(*state.text_merge),
         head_position=Position(*state.head_position),
@@ -51,5 +53,5 @@ def _unpacked(data: bytes) -> ItemState:
     )
 
 
-def _frozen(value: object) -> object:
-    return tuple(map(_frozen, value)) if isinstance(value, list) else value
+def _lists_to_tuples(value: object) -> object:
+    return tuple(map(_lists_to_tuples, value)) if isinstance(value, list) else value

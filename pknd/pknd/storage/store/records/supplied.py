@@ -9,13 +9,20 @@ from typing import NamedTuple
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.floors import is_below_floor
-from pknd.storage.store.records.links import LINKING, linked_ids
-from pknd.storage.store.records.lookup import COLUMNS, COPIES, SHARES, StoredRecord, held_of_row, versions
+from pknd.storage.store.records.links import LINKS_TO_ITEM, linked_ids
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    KNOWN_SHARES,
+    REMOTE_COPIES,
+    StoredRecord,
+    stored_from_row,
+    stored_versions,
+)
 from pknd.storage.store.records.removal import drop_payload, remove_records
 from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import OWNER_SQL
 
-CONFIRMED_MS = 30 * 86_400_000
+COPY_LIFETIME_MS = 30 * 86_400_000
 """Life of a copy since its last confirmation. Its author may have deleted it meanwhile."""
 
 
@@ -33,13 +40,13 @@ class Copy(NamedTuple):
     """The ids of the versions and comments that a neighbour gave, one after another."""
 
     def covers(self, record: Record) -> bool:
-        return record.author == self.author or self.lists(record.id)
+        return record.author == self.author or self.lists_record(record.id)
 
-    def lists(self, cid: bytes) -> bool:
+    def lists_record(self, cid: bytes) -> bool:
         return cid in self.records
 
 
-_SELECT = f"SELECT {', '.join(Copy._fields)} FROM {COPIES}"  # noqa: S608
+_SELECT = f"SELECT {', '.join(Copy._fields)} FROM {REMOTE_COPIES}"  # noqa: S608
 
 
 def copy_of(db: sqlite3.Connection, item: Cid) -> Copy | None:
@@ -55,7 +62,7 @@ def all_copies(db: sqlite3.Connection) -> list[Copy]:
 def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
     db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?)", copy)
     if copy.opened:
-        _embed(db, copy.item)
+        _queue_for_embedding(db, copy.item)
     else:
         db.execute(
             "DELETE FROM arrival WHERE record IN (SELECT rowid FROM record WHERE item = ?)", (copy.item,)
@@ -64,10 +71,10 @@ def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
 
 def mark_opened(db: sqlite3.Connection, item: Cid) -> None:
     db.execute("UPDATE supplied SET opened = 1 WHERE item = ?", (item,))
-    _embed(db, item)
+    _queue_for_embedding(db, item)
 
 
-def _embed(db: sqlite3.Connection, item: Cid) -> None:
+def _queue_for_embedding(db: sqlite3.Connection, item: Cid) -> None:
     """Queue a lead's item for search by meaning, which has left it out until now."""
     db.execute(
         "INSERT OR IGNORE INTO unembedded_document SELECT doc, 0"
@@ -77,31 +84,31 @@ def _embed(db: sqlite3.Connection, item: Cid) -> None:
     )
 
 
-def is_of_lead(db: sqlite3.Connection, record: Record, leads: Collection[AuthorId]) -> bool:
+def is_synced_from_lead(db: sqlite3.Connection, record: Record, leads: Collection[AuthorId]) -> bool:
     """Tell whether sync brings a record as a lead's, and so would bring it back."""
     return record.author in leads and not is_below_floor(db, record)
 
 
 def is_shared(db: sqlite3.Connection, item: Cid, *, in_public: bool = False) -> bool:
-    query = SHARES.replace("record.item", "?") + (" AND +share.scope = x''" if in_public else "")
+    query = KNOWN_SHARES.replace("record.item", "?") + (" AND +share.scope = x''" if in_public else "")
     return db.execute(query, (item,)).fetchone() is not None
 
 
 def supplied_records(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     query = f"SELECT {COLUMNS} FROM supplied CROSS JOIN record USING (item) WHERE item = ?"  # noqa: S608
-    return [held_of_row(row) for row in db.execute(f"{query} AND instr(records, id)", (item,))]
+    return [stored_from_row(row) for row in db.execute(f"{query} AND instr(records, id)", (item,))]
 
 
 def remove_copy(
     db: sqlite3.Connection, item: Cid, known: Collection[AuthorId], leads: Collection[AuthorId]
 ) -> None:
     """Delete a copy. The summaries of leads stay, without their contents."""
-    found = versions(db, item) + supplied_records(db, item)
-    far = [held for held in found if held.record.author not in known and not held.scope]
-    synced = {held.rowid for held in far if is_of_lead(db, held.record, leads)}
-    remove_records(db, [held.rowid for held in far if held.rowid not in synced])
-    if synced:
-        for row in synced:
+    records = stored_versions(db, item) + supplied_records(db, item)
+    by_strangers = [stored for stored in records if stored.record.author not in known and not stored.scope]
+    synced_rowids = {stored.rowid for stored in by_strangers if is_synced_from_lead(db, stored.record, leads)}
+    remove_records(db, [stored.rowid for stored in by_strangers if stored.rowid not in synced_rowids])
+    if synced_rowids:
+        for row in synced_rowids:
             drop_payload(db, row)
         db.execute("DELETE FROM supplied WHERE item = ?", (item,))
         refresh_item(db, item)
@@ -112,24 +119,32 @@ def expire_copies(
     known: Collection[AuthorId],
     *,
     now: int,
-    room: int,
+    max_bytes: int,
     leads: Collection[AuthorId] = (),
 ) -> None:
-    """Delete the copies that are no longer confirmed, and carried contents beyond `room` bytes.
+    """Delete the copies that are no longer confirmed, and carried contents beyond `max_bytes` bytes.
 
     A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links.
     A shared one does not expire.
     """
     copies = all_copies(db)
-    due = [copy for copy in copies if copy.confirmed <= now - CONFIRMED_MS and not is_shared(db, copy.item)]
-    kept = {
+    expired = [
+        copy for copy in copies if copy.confirmed <= now - COPY_LIFETIME_MS and not is_shared(db, copy.item)
+    ]
+    items_to_keep = {
         copy.item
         for copy in copies
-        if due and (copy.author in known or _is_used(db, copy.item) or is_shared(db, copy.item))
+        if expired
+        and (copy.author in known or _is_referenced_by_user(db, copy.item) or is_shared(db, copy.item))
     }
-    kept |= {linked for item in kept for held in versions(db, item) for linked in linked_ids(db, held.record)}
-    for copy in due:
-        if copy.item in kept:
+    items_to_keep |= {
+        linked
+        for item in items_to_keep
+        for version in stored_versions(db, item)
+        for linked in linked_ids(db, version.record)
+    }
+    for copy in expired:
+        if copy.item in items_to_keep:
             put_copy(db, copy._replace(lapsed=True))
         else:
             remove_copy(db, copy.item, known, leads)
@@ -138,9 +153,12 @@ def expire_copies(
         " OR NOT EXISTS (SELECT 1 FROM record WHERE record.item = supplied.item AND head)"
     ).fetchall():
         # No retraction would reach these comments any more.
-        comments = (held for held in supplied_records(db, item) if not held.record.is_item)
-        far = (held for held in comments if held.record.author not in known)
-        remove_records(db, [held.rowid for held in far if not is_of_lead(db, held.record, leads)])
+        comments = (stored for stored in supplied_records(db, item) if not stored.record.is_item)
+        by_strangers = (comment for comment in comments if comment.record.author not in known)
+        remove_records(
+            db,
+            [comment.rowid for comment in by_strangers if not is_synced_from_lead(db, comment.record, leads)],
+        )
         db.execute("DELETE FROM supplied WHERE item = ?", (item,))
         refresh_item(db, item)
     for row, size in db.execute(
@@ -149,10 +167,10 @@ def expire_copies(
         " AND (record.author = supplied.author OR instr(records, id))"
         " AND EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid) ORDER BY received DESC"
     ).fetchall():
-        if (room := room - size) < 0:
+        if (max_bytes := max_bytes - size) < 0:
             drop_payload(db, row)
 
 
-def _is_used(db: sqlite3.Connection, item: Cid) -> bool:
-    query = f"SELECT 1 FROM record WHERE (item = ?1 OR {LINKING}) AND +author = {OWNER_SQL} AND +shown"  # noqa: S608
+def _is_referenced_by_user(db: sqlite3.Connection, item: Cid) -> bool:
+    query = f"SELECT 1 FROM record WHERE (item = ?1 OR {LINKS_TO_ITEM}) AND +author = {OWNER_SQL} AND +shown"  # noqa: S608
     return db.execute(query, (item,)).fetchone() is not None

@@ -12,24 +12,29 @@ from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.facts import PUBLIC_SCOPE
 from pknd.storage.store.records.folder_names import readable_name
-from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
-from pknd.storage.store.records.lookup import VISIBLE, Filter, filter_clauses
+from pknd.storage.store.records.folder_settings import (
+    OWN_TREE,
+    folder_setting_of,
+    split_path,
+    subfolder_settings,
+)
+from pknd.storage.store.records.lookup import VISIBLE, ItemFilter, filter_clauses
 from pknd.storage.store.records.places import (
-    FRONT,
-    FRONT_NAMES,
-    RANKED,
+    FRONT_PAGE_NAMES,
+    FRONT_PAGE_PREFIX,
+    RANKED_PREFIX,
     folder_key,
-    key_path,
-    name_order,
+    name_sort_key,
+    path_of_folder_key,
     position_of,
 )
 from pknd.storage.store.settings import OWNER
 
-AFTER_FRONTS = f"{RANKED}{FRONT_PAGE_RANK}!"
+AFTER_FRONT_PAGES = f"{RANKED_PREFIX}{FRONT_PAGE_RANK}!"
 """All possible front pages have a lesser `position`."""
 
 
-class Entry(NamedTuple):
+class FolderEntry(NamedTuple):
     item: Cid
     title: str
     kind: str
@@ -66,10 +71,10 @@ class Folder(NamedTuple):
         return self.title or readable_name(self.name)
 
 
-Child: TypeAlias = Entry | Folder
+Child: TypeAlias = FolderEntry | Folder
 
 
-class Used(NamedTuple):
+class ListsInUse(NamedTuple):
     """The lists beside the user's own tree that have anything in them."""
 
     bookmarks: bool = False
@@ -77,16 +82,16 @@ class Used(NamedTuple):
     public_notes: bool = False
 
 
-def used_by(db: sqlite3.Connection, me: AuthorId) -> Used:
+def lists_in_use(db: sqlite3.Connection, me: AuthorId) -> ListsInUse:
     query = (
         f"SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND {VISIBLE}),"
         " EXISTS (SELECT 1 FROM feed), EXISTS (SELECT 1 FROM record INDEXED BY record_period"
         " WHERE wire AND scope = ? AND author = ? AND head AND shown)"
     )
-    return Used(*map(bool, db.execute(query, (PUBLIC_SCOPE, me)).fetchone()))
+    return ListsInUse(*map(bool, db.execute(query, (PUBLIC_SCOPE, me)).fetchone()))
 
 
-def in_order(children: Iterable[Child]) -> list[Child]:
+def sort_children(children: Iterable[Child]) -> list[Child]:
     """Sort a folder's contents: the front page, then items and subfolders together."""
     return sorted(children, key=_sort_key)
 
@@ -95,141 +100,166 @@ class TreeReader:
     """Reader of the items that match a filter, and that `owner` began if one is given.
 
     `tree` has the titles and ranks of its folders. Those of another person's folders are not known.
-    The items of the circles in `without` are left out.
+    The items of the circles in `excluded_circles` are left out.
     """
 
     def __init__(
-        self, db: sqlite3.Connection, wanted: Filter, owner: AuthorId | None, without: Collection[str] = ()
+        self,
+        db: sqlite3.Connection,
+        item_filter: ItemFilter,
+        owner: AuthorId | None,
+        excluded_circles: Collection[str] = (),
     ) -> None:
         self._db = db
-        circle = wanted.audience if name_in(wanted.audience or "") is not None else None
-        is_own = wanted.private and owner is not None and owner == OWNER.get(db)
+        circle = item_filter.audience if name_in(item_filter.audience or "") is not None else None
+        is_own = item_filter.private and owner is not None and owner == OWNER.get(db)
         self.tree = circle or (OWN_TREE if is_own else None)
-        members = {column: one for column, one in (("circle", circle), ("owner", owner)) if one is not None}
-        self._members = (*members.values(), *without)
-        self._is_member = "".join(f" AND item_state.{column} = ?" for column in members) + outside_of(without)
-        clause, values = filter_clauses(wanted)
-        self._values = (*values, *self._members)
-        self._rows = (
+        scope = {
+            column: column_value
+            for column, column_value in (("circle", circle), ("owner", owner))
+            if column_value is not None
+        }
+        self._scope_values = (*scope.values(), *excluded_circles)
+        self._scope_clause = "".join(
+            f" AND item_state.{column} = ?" for column in scope
+        ) + exclude_circles_clause(excluded_circles)
+        clause, values = filter_clauses(item_filter)
+        self._parameters = (*values, *self._scope_values)
+        self._from_clause = (
             "item_state CROSS JOIN record ON record.rowid = item_state.record"
-            f" WHERE live AND NOT attached AND {clause}{self._is_member}"
+            f" WHERE live AND NOT attached AND {clause}{self._scope_clause}"
         )
 
     def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
         """List a folder's own items and subfolders in their order."""
         end = None if limit < 0 else skip + limit
-        found = in_order([*self._folders(folder), *self.entries(folder, limit=-1 if end is None else end)])
-        return [self._titled(one) if isinstance(one, Folder) else one for one in found[skip:end]]
+        children = sort_children(
+            [*self._read_folders(folder), *self.entries(folder, limit=-1 if end is None else end)]
+        )
+        return [
+            self._with_title(child) if isinstance(child, Folder) else child for child in children[skip:end]
+        ]
 
-    def entries(self, folder: str, *, limit: int = -1) -> list[Entry]:
+    def entries(self, folder: str, *, limit: int = -1) -> list[FolderEntry]:
         """List a folder's own items in their order."""
-        found = self._entries(folder, "<", -1)
-        front = _front_among(found)
-        found = [one._replace(is_front=one is front) for one in found]
-        found += self._entries(folder, ">=", limit)
-        return sorted(found, key=_sort_key)[: None if limit < 0 else limit]
+        entries = self._read_entries(folder, "<", -1)
+        front_page = _pick_front_page(entries)
+        entries = [entry._replace(is_front=entry is front_page) for entry in entries]
+        entries += self._read_entries(folder, ">=", limit)
+        return sorted(entries, key=_sort_key)[: None if limit < 0 else limit]
 
-    def front(self, folder: str) -> Entry | None:
+    def front_page(self, folder: str) -> FolderEntry | None:
         """Find a folder's front page."""
-        return _front_among(self._entries(folder, "<", -1))
+        return _pick_front_page(self._read_entries(folder, "<", -1))
 
     def folders(self, folder: str) -> list[Folder]:
         """List a folder's own subfolders in their order."""
-        return sorted(map(self._titled, self._folders(folder)), key=_sort_key)
+        return sorted(map(self._with_title, self._read_folders(folder)), key=_sort_key)
 
     def folder(self, path: str) -> Folder:
-        setting = setting_of(self._db, self.tree, path)
-        return Folder(TOP) if path == TOP else self._titled(Folder(path, setting.title, setting.rank))
+        setting = folder_setting_of(self._db, self.tree, path)
+        return Folder(TOP) if path == TOP else self._with_title(Folder(path, setting.title, setting.rank))
 
-    def has(self, folder: str) -> bool:
+    def has_items_in(self, folder: str) -> bool:
         """Tell whether any item is in or below a folder."""
         key = folder_key(folder)
-        query = f"SELECT 1 FROM {self._rows} AND folder >= ? AND folder < ? LIMIT 1"
-        return self._db.execute(query, (*self._values, key, _end(key))).fetchone() is not None
+        query = f"SELECT 1 FROM {self._from_clause} AND folder >= ? AND folder < ? LIMIT 1"
+        return self._db.execute(query, (*self._parameters, key, _range_end(key))).fetchone() is not None
 
     def items_below(self, folder: str) -> list[Cid]:
         """List the items in and below a folder, with those in the trash."""
         key = folder_key(folder)
         rows = self._db.execute(
-            f"SELECT record.item FROM {self._rows} AND folder >= ? AND folder < ? UNION ALL SELECT item"
-            f" FROM item_state WHERE trashed IS NOT NULL{self._is_member} AND folder >= ? AND folder < ?",
-            (*self._values, key, _end(key), *self._members, key, _end(key)),
+            f"SELECT record.item FROM {self._from_clause} AND folder >= ? AND folder < ? UNION ALL "
+            "SELECT item"
+            f" FROM item_state WHERE trashed IS NOT NULL{self._scope_clause} AND folder >= ? AND folder < ?",
+            (*self._parameters, key, _range_end(key), *self._scope_values, key, _range_end(key)),
         )
         return [item for (item,) in rows]
 
-    def subfolders(self, folder: str) -> list[str]:
+    def subfolder_names(self, folder: str) -> list[str]:
         """List the names of a folder's own subfolders. Each step of the query skips all below one."""
         key = folder_key(folder)
         rows = self._db.execute(
             "WITH RECURSIVE child (base, called) AS (SELECT ?, '' UNION ALL SELECT base,"
             " (SELECT substr(folder, length(base) + 1, instr(substr(folder, length(base) + 1), '/') - 1)"
-            f" FROM {self._rows} AND folder >= base || called || iif(called = '', ' ', '0') AND folder < ?"
+            f" FROM {self._from_clause} AND folder >= base || called || iif(called = '', ' ', '0') "
+            "AND folder < ?"
             " ORDER BY folder LIMIT 1) FROM child WHERE called IS NOT NULL)"
             " SELECT called FROM child WHERE called <> ''",
-            (key, *self._values, _end(key)),
+            (key, *self._parameters, _range_end(key)),
         )
-        return sorted((name for (name,) in rows), key=name_order)
+        return sorted((name for (name,) in rows), key=name_sort_key)
 
-    def counts(self, folder: str) -> dict[str, int]:
+    def item_counts(self, folder: str) -> dict[str, int]:
         """Count the own items of a folder and of each one below it."""
         key = folder_key(folder)
         rows = self._db.execute(
-            f"SELECT folder, count(*) FROM {self._rows} AND folder >= ? AND folder < ? GROUP BY folder",
-            (*self._values, key, _end(key)),
+            f"SELECT folder, count(*) FROM {self._from_clause} AND folder >= ? AND folder < ? "
+            "GROUP BY folder",
+            (*self._parameters, key, _range_end(key)),
         )
-        return {key_path(found): count for found, count in rows}
+        return {path_of_folder_key(subfolder_key): count for subfolder_key, count in rows}
 
-    def _entries(self, folder: str, side: str, limit: int) -> list[Entry]:
+    def _read_entries(self, folder: str, operator: str, limit: int) -> list[FolderEntry]:
         """Read the possible front pages, each marked as one, or the items after them."""
         rows = self._db.execute(
-            f"SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM {self._rows}"
-            f" AND folder = ? AND position {side} ? ORDER BY position, item_state.item LIMIT ?",
-            (*self._values, folder_key(folder), AFTER_FRONTS, limit),
+            "SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM "
+            f"{self._from_clause}"
+            f" AND folder = ? AND position {operator} ? ORDER BY position, item_state.item LIMIT ?",
+            (*self._parameters, folder_key(folder), AFTER_FRONT_PAGES, limit),
         )
         return [
-            Entry._make((*row, rank == FRONT_PAGE_RANK or position.startswith(FRONT), rank or None, dated))
+            FolderEntry._make(
+                (*row, rank == FRONT_PAGE_RANK or position.startswith(FRONT_PAGE_PREFIX), rank or None, dated)
+            )
             for *row, position, dated in rows
-            for rank in [position.partition(RANKED)[2].partition(" ")[0]]
+            for rank in [position.partition(RANKED_PREFIX)[2].partition(" ")[0]]
         ]
 
-    def _folders(self, folder: str) -> Iterator[Folder]:
-        settings = settings_in(self._db, self.tree, folder)
-        for name in self.subfolders(folder):
-            path, one = folder_key(folder) + name, settings.get(name)
-            yield Folder(path) if one is None else Folder(path, one.title, one.rank)
+    def _read_folders(self, folder: str) -> Iterator[Folder]:
+        settings = subfolder_settings(self._db, self.tree, folder)
+        for name in self.subfolder_names(folder):
+            path, setting = folder_key(folder) + name, settings.get(name)
+            yield Folder(path) if setting is None else Folder(path, setting.title, setting.rank)
 
-    def _titled(self, folder: Folder) -> Folder:
+    def _with_title(self, folder: Folder) -> Folder:
         """Give an untitled folder its front page's title, unless that is "Home" or "README"."""
-        front = None if folder.title else self.front(folder.path)
-        if front and front.title.casefold() not in (*FRONT_NAMES, (front.name or "").casefold()):
-            return folder._replace(title=front.title)
+        front_page = None if folder.title else self.front_page(folder.path)
+        if front_page and front_page.title.casefold() not in (
+            *FRONT_PAGE_NAMES,
+            (front_page.name or "").casefold(),
+        ):
+            return folder._replace(title=front_page.title)
         return folder
 
 
-def outside_of(circles: Collection[str]) -> str:
+def exclude_circles_clause(circles: Collection[str]) -> str:
     """Return a further SQL condition on `item_state`, whose parameters are these circles."""
     return f" AND coalesce(item_state.circle, '') NOT IN ({', '.join('?' * len(circles))})" if circles else ""
 
 
-def whole_tree(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> TreeReader:
+def whole_tree_reader(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> TreeReader:
     """Make a reader of all that is in a circle's tree, or in the user's own."""
     if tree == OWN_TREE:
-        return TreeReader(db, Filter(now=now), me)
-    return TreeReader(db, Filter(audience=tree, now=now), None)
+        return TreeReader(db, ItemFilter(now=now), me)
+    return TreeReader(db, ItemFilter(audience=tree, now=now), None)
 
 
-def _front_among(entries: Iterable[Entry]) -> Entry | None:
+def _pick_front_page(entries: Iterable[FolderEntry]) -> FolderEntry | None:
     """Choose the item that is ranked as the front page, else the first that is named like one."""
     return min(
-        (one for one in entries if one.is_front), key=lambda one: one.rank != FRONT_PAGE_RANK, default=None
+        (entry for entry in entries if entry.is_front),
+        key=lambda entry: entry.rank != FRONT_PAGE_RANK,
+        default=None,
     )
 
 
-def _sort_key(one: Child) -> tuple[str, bytes]:
-    if isinstance(one, Folder):
-        return position_of(one.rank, one.name), one.path.encode()
-    return FRONT if one.is_front else position_of(one.rank, one.title), one.item
+def _sort_key(child: Child) -> tuple[str, bytes]:
+    if isinstance(child, Folder):
+        return position_of(child.rank, child.name), child.path.encode()
+    return FRONT_PAGE_PREFIX if child.is_front else position_of(child.rank, child.title), child.item
 
 
-def _end(key: str) -> str:
+def _range_end(key: str) -> str:
     return key[:-1] + "0"  # "0" follows "/" in ASCII

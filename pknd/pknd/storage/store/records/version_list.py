@@ -20,19 +20,26 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.distinct import distinct_records
+from pknd.storage.store.records.distinct_versions import distinct_records_sql
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_handles
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, decoded, get, held_of_row
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    ITEM_KIND_LIST,
+    StoredRecord,
+    decode_stored,
+    get_record,
+    stored_from_row,
+)
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import insert_rows
 
-_LISTED = "version CROSS JOIN record ON record.rowid = version.record"
+_NUMBERED_VERSIONS = "version CROSS JOIN record ON record.rowid = version.record"
 _INSERT = "INSERT OR REPLACE INTO version (record, item, number, facts, is_distinct)"
-_FACTS_BYTES = 12
+_FINGERPRINT_BYTES = 12
 _NO_LIMIT = 2**62
 
 
@@ -42,43 +49,52 @@ def count_versions(db: sqlite3.Connection, item: Cid) -> int:
     return int(db.execute(query, (item,)).fetchone()[0]) + (item in VersionIds(db, item))
 
 
-def number_of(db: sqlite3.Connection, version: Record) -> int:
+def version_number(db: sqlite3.Connection, version: Record) -> int:
     """Return a held version's number. The original is 1, even if it is missing."""
-    return _number(db, version.item_id, version.id)
+    return _stored_number(db, version.item_id, version.id)
 
 
 def numbered_versions(
     db: sqlite3.Connection, item: Cid, *, before: int | None = None, limit: int | None = None
 ) -> list[tuple[int, StoredRecord]]:
     """List an item's versions with their numbers below `before`, the highest first."""
-    below, most = (_NO_LIMIT if one is None else min(one, _NO_LIMIT) for one in (before, limit))
-    rows = db.execute(
-        f"SELECT number, {COLUMNS} FROM {_LISTED} WHERE version.item = ? AND number > 1 AND number < ?"  # noqa: S608
-        " ORDER BY number DESC LIMIT ?",
-        (item, below, most),
+    end_number, max_count = (
+        _NO_LIMIT if bound is None else min(bound, _NO_LIMIT) for bound in (before, limit)
     )
-    found = [(row[0], held_of_row(row[1:])) for row in rows]
-    if below > 1 and len(found) < most and (first := get(db, item)) and first.record.item is None:
-        found += [(1, first)] if first.record.is_item else []
-    return found
+    rows = db.execute(
+        f"SELECT number, {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > 1 "
+        "AND number < ?"  # noqa: S608
+        " ORDER BY number DESC LIMIT ?",
+        (item, end_number, max_count),
+    )
+    numbered = [(row[0], stored_from_row(row[1:])) for row in rows]
+    if (
+        end_number > 1
+        and len(numbered) < max_count
+        and (first := get_record(db, item))
+        and first.record.item is None
+    ):
+        numbered += [(1, first)] if first.record.is_item else []
+    return numbered
 
 
 def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the current versions, and the oldest with each author, name, folder and mention. Newest first."""
-    query = f"SELECT {COLUMNS} FROM {distinct_records('?1')} ORDER BY time DESC, id DESC"  # noqa: S608
-    return [held_of_row(row) for row in db.execute(query, (item,))]
+    query = f"SELECT {COLUMNS} FROM {distinct_records_sql('?1')} ORDER BY time DESC, id DESC"  # noqa: S608
+    return [stored_from_row(row) for row in db.execute(query, (item,))]
 
 
 def writers_of(db: sqlite3.Connection, item: Cid) -> list[AuthorId]:
     """List the authors and co-writers of the versions that count, by the time of their first."""
     query = (
         f"SELECT author, iif(EXISTS {NAMED_IDS}, block, NULL)"  # noqa: S608
-        f" FROM {distinct_records('?1')} AND shown ORDER BY time, id"
+        f" FROM {distinct_records_sql('?1')} AND shown ORDER BY time, id"
     )
-    found = (
-        authors_of(decoded(block)) if block else (author,) for author, block in db.execute(query, (item,))
+    authors_per_version = (
+        authors_of(decode_stored(block)) if block else (author,)
+        for author, block in db.execute(query, (item,))
     )
-    return list(dict.fromkeys(person for people in found for person in people))
+    return list(dict.fromkeys(person for people in authors_per_version for person in people))
 
 
 @value_class
@@ -97,14 +113,14 @@ def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
     """Offer an item's history without reading it. It ignores the links that drops state."""
 
     def read(cid: Cid) -> tuple[Record, bool]:
-        if (held := get(db, cid)) is None:
+        if (stored := get_record(db, cid)) is None:
             raise LookupError("a version has a number, but no record")
-        return held.record, held.shown
+        return stored.record, stored.shown
 
-    return RecentHistory(lambda cid: _number(db, item, cid), read)
+    return RecentHistory(lambda cid: _stored_number(db, item, cid), read)
 
 
-def last_by(
+def latest_versions_by(
     db: sqlite3.Connection, item: Cid, author: AuthorId, bases: Collection[Cid]
 ) -> list[StoredRecord]:
     """Find an author's newest versions among some versions and those that they follow."""
@@ -112,17 +128,17 @@ def last_by(
     if set(bases) == set(state_of(db, item).heads):
         # All that count lie before the heads, so the versions in between need not be read.
         rows = db.execute(
-            f"SELECT {COLUMNS} FROM {_LISTED} WHERE version.item = ? AND +author = ? AND +shown"  # noqa: S608
+            f"SELECT {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND +author = ? AND +shown"  # noqa: S608
             " ORDER BY number DESC LIMIT ?",
             (item, author, REPLACES),
         )
-        if own := [held_of_row(row).record for row in rows]:
-            replaced = {cid for one in own for cid in one.replaces}
-            bases = [one.id for one in own if one.id not in replaced]
-    found = history.find_merge_bases(
+        if by_author := [stored_from_row(row).record for row in rows]:
+            replaced = {cid for version in by_author for cid in version.replaces}
+            bases = [version.id for version in by_author if version.id not in replaced]
+    latest_ids = history.find_merge_bases(
         [bases], lambda cid: cid in history.versions and history.versions[cid].author == author
     )
-    return [one for cid in sorted(found) if (one := get(db, cid))]
+    return [version for cid in sorted(latest_ids) if (version := get_record(db, cid))]
 
 
 def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
@@ -130,85 +146,101 @@ def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute(query, (item, DROP)).fetchone() is not None
 
 
-def version_numbers(held: Sequence[StoredRecord], item: Cid, late: Collection[Cid] = ()) -> dict[Cid, int]:
+def version_numbers(
+    versions: Sequence[StoredRecord], item: Cid, late_ids: Collection[Cid] = ()
+) -> dict[Cid, int]:
     """Number an item's versions, oldest first, and each behind those that it replaces."""
     # Late versions come last, so that readers who do not see them find no gap.
     ages = {
-        one.record.id: (one.record.time + _NO_LIMIT * (one.record.id in late), bytes(one.record.id))
-        for one in held
-        if one.record.id != item
+        version.record.id: (
+            version.record.time + _NO_LIMIT * (version.record.id in late_ids),
+            bytes(version.record.id),
+        )
+        for version in versions
+        if version.record.id != item
     }
-    ordered = Ancestry({one.record.id: one.record.replaces for one in held}).in_order(ages, ages.__getitem__)
+    ordered = Ancestry({version.record.id: version.record.replaces for version in versions}).in_order(
+        ages, ages.__getitem__
+    )
     return {item: 1, **{cid: number for number, cid in enumerate(ordered, 2)}}
 
 
-def list_versions(
+def write_version_list(
     db: sqlite3.Connection,
     item: Cid,
-    held: Sequence[StoredRecord],
-    counting: Collection[Cid],
-    current: Collection[Cid],
-    late: Collection[Cid],
+    versions: Sequence[StoredRecord],
+    effective_ids: Collection[Cid],
+    current_ids: Collection[Cid],
+    late_ids: Collection[Cid],
 ) -> None:
     """Write an item's list from all its versions."""
-    numbers, alike = version_numbers(held, item, late), defaultdict[bytes, list[StoredRecord]](list)
-    for one in held:
-        alike[_facts(one.record, one.record.id in counting)].append(one)
+    numbers, by_fingerprint = (
+        version_numbers(versions, item, late_ids),
+        defaultdict[bytes, list[StoredRecord]](list),
+    )
+    for version in versions:
+        by_fingerprint[_fingerprint(version.record, version.record.id in effective_ids)].append(version)
     query = "SELECT record, item, number, facts, is_distinct FROM version WHERE item = ?"
-    stored = {row[0]: row for row in db.execute(query, (item,))}
-    rows, gone, back = [], [], []
-    for facts, group in alike.items():
-        kept = _distinct(group, current)
-        for one in group:
-            is_distinct, before = one.rowid in kept, stored.get(one.rowid)
-            if before != (row := (one.rowid, item, numbers[one.record.id], facts, is_distinct)):
+    stored_rows = {row[0]: row for row in db.execute(query, (item,))}
+    rows, to_unindex, to_index = [], [], []
+    for fingerprint, group in by_fingerprint.items():
+        distinct_rowids = _pick_distinct_rowids(group, current_ids)
+        for version in group:
+            is_distinct, old_row = version.rowid in distinct_rowids, stored_rows.get(version.rowid)
+            if old_row != (
+                row := (version.rowid, item, numbers[version.record.id], fingerprint, is_distinct)
+            ):
                 rows.append(row)
             # A new version is in the indexes.
-            was_distinct = before is None or before[-1]
+            was_distinct = old_row is None or old_row[-1]
             if was_distinct and not is_distinct:
-                gone.append(one.rowid)
-            elif is_distinct and not was_distinct and isinstance(one.record.body, Item):
-                back.append((one.rowid, one.record.body))
+                to_unindex.append(version.rowid)
+            elif is_distinct and not was_distinct and isinstance(version.record.body, Item):
+                to_index.append((version.rowid, version.record.body))
     insert_rows(db, _INSERT, 5, rows)
-    _unindex(db, gone)
-    if back:
+    _unindex(db, to_unindex)
+    if to_index:
         for index in (index_names, index_handles, index_audience_changes):
-            index(db, back)
+            index(db, to_index)
 
 
-def append_version(db: sqlite3.Connection, new: StoredRecord) -> None:
+def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
     """List a counting version that no held one follows."""
-    record, item = new.record, new.record.item_id
-    is_listed = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
-    if not is_listed and (first := get(db, item)) is not None:
-        insert_rows(db, _INSERT, 5, [(first.rowid, item, 1, _facts(first.record, first.shown), True)])
-    [parent] = db.execute(
+    record, item = version.record, version.record.item_id
+    has_list = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
+    if not has_list and (first := get_record(db, item)) is not None:
+        insert_rows(db, _INSERT, 5, [(first.rowid, item, 1, _fingerprint(first.record, first.shown), True)])
+    [parent_number] = db.execute(
         "SELECT coalesce(max(number), 1) FROM record CROSS JOIN version ON version.record = record.rowid"  # noqa: S608
         f" WHERE id IN ({', '.join('?' * len(record.replaces))}) AND +version.item = ?",
         (*record.replaces, item),
     ).fetchone()
     later = db.execute(
-        f"SELECT number, time, id FROM {_LISTED} WHERE version.item = ? AND number > ? ORDER BY number",  # noqa: S608
-        (item, parent),
+        f"SELECT number, time, id FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > ? "
+        "ORDER BY number",  # noqa: S608
+        (item, parent_number),
     ).fetchall()
-    number = next((at for at, time, cid in later if (time, cid) > _age(new)), parent + len(later) + 1)
+    number = next(
+        (later_number for later_number, time, cid in later if (time, cid) > _age_key(version)),
+        parent_number + len(later) + 1,
+    )
     db.execute("UPDATE version SET number = number + 1 WHERE item = ? AND number >= ?", (item, number))
-    insert_rows(db, _INSERT, 5, [(new.rowid, item, number, _facts(record, True), True)])
+    insert_rows(db, _INSERT, 5, [(version.rowid, item, number, _fingerprint(record, True), True)])
 
 
-def retire_version(db: sqlite3.Connection, old: StoredRecord, current: Collection[Cid]) -> None:
+def retire_version(db: sqlite3.Connection, former_head: StoredRecord, current_ids: Collection[Cid]) -> None:
     """Take a former head out of the distinct versions, if an earlier one stands for it."""
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM {_LISTED} WHERE version.item = ? AND facts = ? AND is_distinct",  # noqa: S608
-        (old.record.item_id, _facts(old.record, old.shown)),
+        f"SELECT {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND facts = ? AND is_distinct",  # noqa: S608
+        (former_head.record.item_id, _fingerprint(former_head.record, former_head.shown)),
     )
-    if group := [held_of_row(row) for row in rows]:
-        gone = sorted({one.rowid for one in group} - _distinct(group, current))
-        db.executemany("UPDATE version SET is_distinct = 0 WHERE record = ?", [(row,) for row in gone])
-        _unindex(db, gone)
+    if group := [stored_from_row(row) for row in rows]:
+        to_unindex = sorted({version.rowid for version in group} - _pick_distinct_rowids(group, current_ids))
+        db.executemany("UPDATE version SET is_distinct = 0 WHERE record = ?", [(row,) for row in to_unindex])
+        _unindex(db, to_unindex)
 
 
-def _number(db: sqlite3.Connection, item: Cid, cid: Cid) -> int:
+def _stored_number(db: sqlite3.Connection, item: Cid, cid: Cid) -> int:
     row = db.execute(
         "SELECT iif(id = record.item, 1, number) FROM record"
         " LEFT JOIN version ON version.record = record.rowid WHERE id = ? AND +record.item = ?",
@@ -217,23 +249,27 @@ def _number(db: sqlite3.Connection, item: Cid, cid: Cid) -> int:
     return 0 if row is None else int(row[0] or 0)
 
 
-def _age(version: StoredRecord) -> tuple[int, bytes]:
+def _age_key(version: StoredRecord) -> tuple[int, bytes]:
     return version.record.time, version.record.id
 
 
-def _facts(version: Record, counts: bool) -> bytes:
+def _fingerprint(version: Record, is_effective: bool) -> bytes:
     """Hash all that makes a version distinct."""
-    said: tuple[object, ...] = (version.author, version.kind, version.audience, version.item, counts)
+    fields: tuple[object, ...] = (version.author, version.kind, version.audience, version.item, is_effective)
     if isinstance(body := version.body, Item):
-        said += (body.title, body.name, body.path, body.formerly, body.handle, body.was, body.mentions)
-        said += body.writers
-    return blake2b(ascii(said).encode(), digest_size=_FACTS_BYTES).digest()
+        fields += (body.title, body.name, body.path, body.formerly, body.handle, body.was, body.mentions)
+        fields += body.writers
+    return blake2b(ascii(fields).encode(), digest_size=_FINGERPRINT_BYTES).digest()
 
 
-def _distinct(alike: Sequence[StoredRecord], current: Collection[Cid]) -> set[int]:
+def _pick_distinct_rowids(versions: Sequence[StoredRecord], current_ids: Collection[Cid]) -> set[int]:
     """Choose among versions with equal facts: the current ones, the oldest, and the first to arrive."""
-    rows = [one.rowid for one in alike]
-    return {min(rows), min(alike, key=_age).rowid, *(one.rowid for one in alike if one.record.id in current)}
+    rows = [version.rowid for version in versions]
+    return {
+        min(rows),
+        min(versions, key=_age_key).rowid,
+        *(version.rowid for version in versions if version.record.id in current_ids),
+    }
 
 
 def _unindex(db: sqlite3.Connection, rowids: Sequence[int]) -> None:

@@ -30,9 +30,15 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.audience_changes import hand_over_files
+from pknd.storage.store.records.audience_changes import transfer_source_files
 from pknd.storage.store.records.late_versions import put_late_versions
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, get, held_of_row
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    ITEM_KIND_LIST,
+    StoredRecord,
+    get_record,
+    stored_from_row,
+)
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.places import put_state
 from pknd.storage.store.records.states import state_of
@@ -41,9 +47,9 @@ from pknd.storage.store.records.version_list import (
     append_version,
     count_versions,
     has_drops,
-    list_versions,
     recent_history,
     retire_version,
+    write_version_list,
 )
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.web_pages import reindex_web_pages
@@ -58,60 +64,72 @@ _SUPPLIED_WRITER = (
 """SQL for a writer whose version of a copy counts at the neighbour who supplied it."""
 _VERSIONS_PER_STEP = 16
 """Computing a state from so many versions costs as much as advancing it by one."""
-_FEWEST_TOGETHER = 4
+_MIN_BATCH_VERSIONS = 4
 
 
 def refresh_item(
     db: sqlite3.Connection,
     item: Cid,
-    near: Collection[AuthorId] = (),
-    texts: Mapping[int, Sketch] = MappingProxyType({}),
+    near_authors: Collection[AuthorId] = (),
+    stems_by_row: Mapping[int, Sketch] = MappingProxyType({}),
 ) -> None:
     """Compute an item's state from all its records, and store it.
 
-    `near` adds to the authors in table `near`. `texts` has all stems of available texts, by row.
+    `near_authors` adds to the authors in table `near_authors`. `stems_by_row` has all stems of available
+    texts, by row.
     """
     db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
-    held = records_of(db, item)
-    state, counting = compute_item_state(item, (one.record for one in held), knowledge(db, item, near))
-    for one in held:
-        if one.record.is_item:
-            _mark(db, one, state, one.record.id in counting, texts.get(one.rowid))
+    records = state_records_of(db, item)
+    state, effective_ids = compute_item_state(
+        item, (stored.record for stored in records), gather_knowledge(db, item, near_authors)
+    )
+    for stored in records:
+        if stored.record.is_item:
+            _update_version_flags(
+                db, stored, state, stored.record.id in effective_ids, stems_by_row.get(stored.rowid)
+            )
     lead = max(
-        held,
-        key=lambda one: (
-            one.record.id == state.main_head,
-            one.record.is_item,
-            one.record.time,
-            one.record.id,
+        records,
+        key=lambda stored: (
+            stored.record.id == state.main_head,
+            stored.record.is_item,
+            stored.record.time,
+            stored.record.id,
         ),
         default=None,
     )
-    current = {*state.heads, *([] if lead is None else [lead.record.id])}
-    late = set(state.late_versions)
-    list_versions(db, item, [one for one in held if one.record.is_item], counting, current, late)
-    put_late_versions(db, item, {one.rowid for one in held if one.record.id in late})
-    _put(db, state, lead)
+    current_ids = {*state.heads, *([] if lead is None else [lead.record.id])}
+    late_ids = set(state.late_versions)
+    write_version_list(
+        db,
+        item,
+        [stored for stored in records if stored.record.is_item],
+        effective_ids,
+        current_ids,
+        late_ids,
+    )
+    put_late_versions(db, item, {stored.rowid for stored in records if stored.record.id in late_ids})
+    _store_state(db, state, lead)
 
 
-def expect_versions(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
+def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
     """Mark items as stale that get so many versions that one computation is cheaper than a step for each."""
     for item, count in counts.items():
-        if count >= _FEWEST_TOGETHER and count * _VERSIONS_PER_STEP >= count_versions(db, item):
+        if count >= _MIN_BATCH_VERSIONS and count * _VERSIONS_PER_STEP >= count_versions(db, item):
             mark_stale(db, item)
 
 
 def add_version(
-    db: sqlite3.Connection, version: Cid, near: Collection[AuthorId], text: Sketch | None
+    db: sqlite3.Connection, version: Cid, near_authors: Collection[AuthorId], text_stems: Sketch | None
 ) -> None:
     """Advance an item's state by a stored version. If that needs the history, only mark the item as stale."""
-    if (new := get(db, version)) is None:
+    if (new_version := get_record(db, version)) is None:
         return
-    item = new.record.item_id
+    item = new_version.record.item_id
     # Otherwise each version that comes with its text would make the next one read the history.
     if db.execute("SELECT 1 FROM stale_item WHERE item = ? AND NOT by_records", (item,)).fetchone():
         db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
-        if not _advance_by_texts(db, item, near):
+        if not _advance_by_texts(db, item, near_authors):
             mark_stale(db, item)
     is_latest = db.execute(
         "SELECT (SELECT understood FROM record WHERE id = ?1)"
@@ -119,87 +137,100 @@ def add_version(
         " AND NOT EXISTS (SELECT 1 FROM stale_item WHERE item = ?2)",
         (version, item),
     ).fetchone()[0]
-    if is_latest and _advance_by_version(db, new, near, text):
+    if is_latest and _advance_by_version(db, new_version, near_authors, text_stems):
         return
-    if text is not None:
-        refresh_item(db, item, near, {new.rowid: text})
+    if text_stems is not None:
+        refresh_item(db, item, near_authors, {new_version.rowid: text_stems})
     else:
         mark_stale(db, item)
 
 
 def _advance_by_version(
-    db: sqlite3.Connection, new: StoredRecord, near: Collection[AuthorId], text: Sketch | None
+    db: sqlite3.Connection,
+    new_version: StoredRecord,
+    near_authors: Collection[AuthorId],
+    text_stems: Sketch | None,
 ) -> bool:
     """Store the state after a version that no held one follows. Return False if that needs the history."""
-    item = new.record.item_id
-    before, known = state_of(db, item), knowledge(db, item, near)
-    if not before.heads:
+    item = new_version.record.item_id
+    old_state, knowledge = state_of(db, item), gather_knowledge(db, item, near_authors)
+    if not old_state.heads:
         return False
-    current = {cid: one for cid in {*before.heads, *before.text_merge.merged} if (one := get(db, cid))}
-    append_version(db, new)
-    state = state_after_version(before, new.record, {cid: one.record for cid, one in current.items()}, known)
+    current = {
+        cid: version
+        for cid in {*old_state.heads, *old_state.text_merge.merged}
+        if (version := get_record(db, cid))
+    }
+    append_version(db, new_version)
+    state = state_after_version(
+        old_state, new_version.record, {cid: version.record for cid, version in current.items()}, knowledge
+    )
     # Beside a gap the heads may share no version, so each search for one would read the whole history.
-    held = VersionIds(db, item)
-    if state is None and not has_drops(db, item) and all(cid in held for cid in new.record.replaces):
-        state = state_after_fork(before, new.record, recent_history(db, item), known)
+    stored_ids = VersionIds(db, item)
+    if (
+        state is None
+        and not has_drops(db, item)
+        and all(cid in stored_ids for cid in new_version.record.replaces)
+    ):
+        state = state_after_fork(old_state, new_version.record, recent_history(db, item), knowledge)
     if state is None:
         return False
-    for one in (*current.values(), new):
-        _mark(db, one, state, True, text)
-    for cid in set(before.heads).difference(state.heads):
+    for version in (*current.values(), new_version):
+        _update_version_flags(db, version, state, True, text_stems)
+    for cid in set(old_state.heads).difference(state.heads):
         retire_version(db, current[cid], state.heads)
-    _put(db, state, current.get(state.main_head or item, new))
+    _store_state(db, state, current.get(state.main_head or item, new_version))
     return True
 
 
-def add_placement(db: sqlite3.Connection, record: Record, near: Collection[AuthorId]) -> None:
+def add_placement(db: sqlite3.Connection, record: Record, near_authors: Collection[AuthorId]) -> None:
     """Advance an item's state by a stored `place` record."""
     item, state = record.item_id, None
     is_stale = db.execute("SELECT 1 FROM stale_item WHERE item = ?", (item,)).fetchone()
     # An item with one version may have no list of them yet.
     if not is_stale and count_versions(db, item) > 1:
-        state = state_after_placement(state_of(db, item), record, knowledge(db, item, near))
+        state = state_after_placement(state_of(db, item), record, gather_knowledge(db, item, near_authors))
     if state is None:
-        refresh_item(db, item, near)
+        refresh_item(db, item, near_authors)
         return
-    heads = {cid: one for cid in state.heads if (one := get(db, cid))}
-    for one in heads.values():
-        _mark(db, one, state, True, None)
-    _put(db, state, heads[state.main_head or item])
+    heads = {cid: head for cid in state.heads if (head := get_record(db, cid))}
+    for head in heads.values():
+        _update_version_flags(db, head, state, True, None)
+    _store_state(db, state, heads[state.main_head or item])
 
 
 def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
     db.execute("INSERT OR REPLACE INTO stale_item (item, by_records) VALUES (?, 1)", (item,))
 
 
-def refresh_stale(db: sqlite3.Connection, near: Collection[AuthorId] = ()) -> None:
+def refresh_stale_items(db: sqlite3.Connection, near_authors: Collection[AuthorId] = ()) -> None:
     """Refresh each stale item once. A trigger marks those whose texts have come or gone."""
     for item, by_records in db.execute("DELETE FROM stale_item RETURNING item, by_records").fetchall():
-        if by_records or not _advance_by_texts(db, item, near):
-            refresh_item(db, item, near)
+        if by_records or not _advance_by_texts(db, item, near_authors):
+            refresh_item(db, item, near_authors)
 
 
-def _advance_by_texts(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId]) -> bool:
+def _advance_by_texts(db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId]) -> bool:
     """Store an item's state after texts came or went. Return False if that needs the history."""
-    before = state_of(db, item)
-    if before.main_head is None or (head := get(db, before.main_head)) is None:
+    old_state = state_of(db, item)
+    if old_state.main_head is None or (head := get_record(db, old_state.main_head)) is None:
         return False
-    known = knowledge(db, item, near)
-    state = state_after_text(before, head.record, known)
+    knowledge = gather_knowledge(db, item, near_authors)
+    state = state_after_text(old_state, head.record, knowledge)
     if state is None and not has_drops(db, item):
-        state = state_after_fork_texts(before, recent_history(db, item), known)
-    if state is not None and state != before:
-        put_state(db, state, get(db, state.main_head or item))
+        state = state_after_fork_texts(old_state, recent_history(db, item), knowledge)
+    if state is not None and state != old_state:
+        put_state(db, state, get_record(db, state.main_head or item))
     return state is not None
 
 
-def records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
+def state_records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """Read the records that make an item's state. The withheld ones are not understood."""
     query = f"SELECT {COLUMNS}, understood FROM record WHERE item = ? AND kind IN ({STATE_KINDS})"  # noqa: S608
-    found = ((held_of_row(row[:-1]), row[-1]) for row in db.execute(query, (item,)))
+    rows = ((stored_from_row(row[:-1]), row[-1]) for row in db.execute(query, (item,)))
     return [
-        one if has_effect else replace(one, record=replace(one.record, understood=False))
-        for one, has_effect in found
+        stored if has_effect else replace(stored, record=replace(stored.record, understood=False))
+        for stored, has_effect in rows
     ]
 
 
@@ -208,7 +239,9 @@ def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -
     if not state.max_level or not set(state.heads).isdisjoint(bases):
         return state.level
     return inherited_erasure_level(
-        bases, (held.record for held in records_of(db, state.item)), knowledge(db, state.item)
+        bases,
+        (stored.record for stored in state_records_of(db, state.item)),
+        gather_knowledge(db, state.item),
     )
 
 
@@ -217,14 +250,16 @@ def shown_level(db: sqlite3.Connection, state: ItemState) -> int:
     return level_of(db, state, state.text_merge.merged) if state.text_merge.awaited else state.level
 
 
-def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> ItemContext:
+def gather_knowledge(
+    db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId] = ()
+) -> ItemContext:
     """Offer the facts beside an item's records, for one computation."""
     me = OWNER.get(db)
 
     @cache
     def is_near(author: AuthorId) -> bool:
         return (
-            author in near
+            author in near_authors
             or db.execute("SELECT 1 FROM near WHERE author = ?", (author,)).fetchone() is not None
             or db.execute(_SUPPLIED_WRITER, (item, author)).fetchone() is not None
         )
@@ -235,19 +270,21 @@ def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()
     )
 
 
-def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
+def set_near_authors(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
     """Set the authors whose versions of others' pages count, and return the number of refreshed pages.
 
     Call this whenever trust or a vouch changes.
     """
-    wanted = {bytes(author) for author in authors}
-    held = {author for (author,) in db.execute("SELECT author FROM near")}
-    db.executemany("DELETE FROM near WHERE author = ?", [(author,) for author in held - wanted])
-    db.executemany("INSERT INTO near (author) VALUES (?)", [(author,) for author in wanted - held])
-    reindex_web_pages(db, wanted ^ held)
+    new_authors = {bytes(author) for author in authors}
+    old_authors = {author for (author,) in db.execute("SELECT author FROM near")}
+    db.executemany("DELETE FROM near WHERE author = ?", [(author,) for author in old_authors - new_authors])
+    db.executemany(
+        "INSERT INTO near (author) VALUES (?)", [(author,) for author in new_authors - old_authors]
+    )
+    reindex_web_pages(db, new_authors ^ old_authors)
     pages = {
         item
-        for author in wanted ^ held
+        for author in new_authors ^ old_authors
         for (item,) in db.execute(
             # An owner's version of any kind can replace another person's version of a page.
             "SELECT DISTINCT item FROM record WHERE author = ? AND item <> id"  # noqa: S608
@@ -268,19 +305,25 @@ def _has_text(db: sqlite3.Connection, version: Record) -> bool:
     return db.execute(query, (version.id,)).fetchone() is not None
 
 
-def _put(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
+def _store_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
     put_state(db, state, lead)
     if not state.heads or state.is_trashed:
-        hand_over_files(db, state.item)
+        transfer_source_files(db, state.item)
 
 
-def _mark(
-    db: sqlite3.Connection, held: StoredRecord, state: ItemState, counts: bool, text: Sketch | None
+def _update_version_flags(
+    db: sqlite3.Connection,
+    version: StoredRecord,
+    state: ItemState,
+    is_effective: bool,
+    text_stems: Sketch | None,
 ) -> None:
-    is_head = held.record.id in state.heads and not state.is_trashed
-    if (is_head, counts) != (held.head, held.shown):
-        db.execute("UPDATE record SET head = ?, shown = ? WHERE rowid = ?", (is_head, counts, held.rowid))
-    if is_head and not held.head:
-        add_document(db, held.rowid, held.record, public=held.scope == PUBLIC_SCOPE, text=text)
-    elif held.head and not is_head:
-        remove_document(db, held.rowid)
+    is_head = version.record.id in state.heads and not state.is_trashed
+    if (is_head, is_effective) != (version.head, version.shown):
+        db.execute(
+            "UPDATE record SET head = ?, shown = ? WHERE rowid = ?", (is_head, is_effective, version.rowid)
+        )
+    if is_head and not version.head:
+        add_document(db, version.rowid, version.record, public=version.scope == PUBLIC_SCOPE, text=text_stems)
+    elif version.head and not is_head:
+        remove_document(db, version.rowid)

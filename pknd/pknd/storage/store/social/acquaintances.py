@@ -9,8 +9,8 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.recovery import BLOCKED
 from pknd.storage.store.settings import ACQUAINTANCE
-from pknd.storage.store.social.circle_members import noted_circles
-from pknd.storage.store.social.circles import choices_of_circles, circles_of, rosters
+from pknd.storage.store.social.circle_members import recorded_circles
+from pknd.storage.store.social.circles import circle_choices, circles_of, rosters
 from pknd.storage.store.social.teams import (
     teams,
 )
@@ -21,19 +21,19 @@ def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
 
     Each follows from an act of the user or of a circle's admin, so strangers cannot make themselves one.
     """
-    found = {one for (one,) in db.execute("SELECT author FROM person WHERE trust <> ?", (BLOCKED,))}
-    owners, chosen = found | {me}, choices_of_circles(db)
+    people = {author for (author,) in db.execute("SELECT author FROM person WHERE trust <> ?", (BLOCKED,))}
+    owners, choices = people | {me}, circle_choices(db)
     for roster in rosters(db):
-        if roster.owner in owners or roster.circle in chosen:
-            found |= {roster.owner, *roster.members}
+        if roster.owner in owners or roster.circle in choices:
+            people |= {roster.owner, *roster.members}
     for circle, team in teams(db).items():
-        if team.owner in owners or circle in chosen or circle in noted_circles(db, me):
-            found |= team.people | team.former
-    found.update(filter(None, map(only_member, circles_of(db, me))))
-    return found.union(map(AuthorId, ACQUAINTANCE.members(db).values())) - {me}
+        if team.owner in owners or circle in choices or circle in recorded_circles(db, me):
+            people |= team.people | team.former
+    people.update(filter(None, map(only_member, circles_of(db, me))))
+    return people.union(map(AuthorId, ACQUAINTANCE.members(db).values())) - {me}
 
 
-def note_acquaintances(db: sqlite3.Connection, people: Iterable[AuthorId]) -> None:
+def remember_acquaintances(db: sqlite3.Connection, people: Iterable[AuthorId]) -> None:
     """Record people as permanent acquaintances."""
     for person in people:
         ACQUAINTANCE.of(person).put(db, person)

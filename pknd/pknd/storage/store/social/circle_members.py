@@ -10,31 +10,36 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
 
 
-class Change(NamedTuple):
+class MembershipChange(NamedTuple):
     """`time` is in ms since 1970, and 0 for a change that is no news."""
 
     circle: str
     person: AuthorId
-    present: bool
+    is_member: bool
     time: int
 
 
-def unnoted_changes(
+def find_member_changes(
     db: sqlite3.Connection, me: AuthorId, circles: Collection[AnyCircle], now: int
-) -> list[Change]:
+) -> list[MembershipChange]:
     """Compare the circles that the user is in with the members that were noted last."""
-    noted: dict[str, set[AuthorId]] = {}
+    recorded: dict[str, set[AuthorId]] = {}
     for audience, person in db.execute("SELECT circle, person FROM circle_member WHERE present"):
-        noted.setdefault(audience, set()).add(person)
+        recorded.setdefault(audience, set()).add(person)
     changes = []
     for circle in circles:
-        before = noted.pop(circle.id, set())
-        time = now if me in before else 0
-        changes += [Change(circle.id, one, one in circle.people, time) for one in before ^ circle.people]
-    return changes + [Change(audience, me, False, now) for audience, people in noted.items() if me in people]
+        old_members = recorded.pop(circle.id, set())
+        time = now if me in old_members else 0
+        changes += [
+            MembershipChange(circle.id, person, person in circle.people, time)
+            for person in old_members ^ circle.people
+        ]
+    return changes + [
+        MembershipChange(audience, me, False, now) for audience, people in recorded.items() if me in people
+    ]
 
 
-def noted_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
+def recorded_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
     """Map the circles that the user has been in to whether they were in it last."""
     return {
         circle: bool(present)
@@ -42,25 +47,25 @@ def noted_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
     }
 
 
-def noted_people(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
+def recorded_members(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
     """Return all who were in a circle at some time while the user was."""
     return {
         person for (person,) in db.execute("SELECT person FROM circle_member WHERE circle = ?", (circle,))
     }
 
 
-def departures(db: sqlite3.Connection, me: AuthorId) -> dict[str, int]:
+def departure_times(db: sqlite3.Connection, me: AuthorId) -> dict[str, int]:
     """Map the circles that the user has left to when that was noted (ms)."""
     return dict(db.execute("SELECT circle, time FROM circle_member WHERE person = ? AND NOT present", (me,)))
 
 
-def note_changes(db: sqlite3.Connection, changes: Iterable[Change]) -> None:
+def save_member_changes(db: sqlite3.Connection, changes: Iterable[MembershipChange]) -> None:
     db.executemany("INSERT OR REPLACE INTO circle_member VALUES (?, ?, ?, ?)", changes)
 
 
-def changes_after(db: sqlite3.Connection, after: int) -> list[Change]:
+def member_changes_after(db: sqlite3.Connection, after: int) -> list[MembershipChange]:
     """List the last change of each person after a time (ms), the oldest first."""
     rows = db.execute(
         "SELECT circle, person, present, time FROM circle_member WHERE time > ? ORDER BY time", (after,)
     )
-    return [Change(circle, person, bool(present), time) for circle, person, present, time in rows]
+    return [MembershipChange(circle, person, bool(present), time) for circle, person, present, time in rows]

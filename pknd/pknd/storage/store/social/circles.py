@@ -13,8 +13,8 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import CORRECTION_MS, decoded
-from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE
+from pknd.storage.store.records.lookup import CLOCK_CORRECTION_MS, decode_stored
+from pknd.storage.store.settings import CIRCLE_CHOICE, SENDS_QUERIES_TO_TEAM
 
 
 @value_class
@@ -25,30 +25,33 @@ class Epoch:
     current: bool
 
 
-class _Rosters(NamedTuple):
-    """The rosters of a database while its table `roster_stamp` has this stamp. `opened` has them by grant."""
+class _RosterSnapshot(NamedTuple):
+    """The rosters of a database while its table `roster_stamp` has this stamp.
+
+    `by_grant` has them by grant.
+    """
 
     stamp: bytes
-    opened: Mapping[Cid, Roster | None]
+    by_grant: Mapping[Cid, Roster | None]
     rosters: Sequence[Roster]
     circles: Mapping[str, NamedCircle]
 
 
-_RECENT = deque[_Rosters](maxlen=8)
+_RECENT_SNAPSHOTS = deque[_RosterSnapshot](maxlen=8)
 """A reader may be behind the writer."""
-_key_of = lru_cache(maxsize=4096)(EpochKey)
+_cached_epoch_key = lru_cache(maxsize=4096)(EpochKey)
 """Each key hashes its tag once. A circle has a key for each removal, and most callers want all tags."""
 
 
 def epoch_of(db: sqlite3.Connection, tag: bytes) -> Epoch | None:
     row = db.execute("SELECT secret, author, circle, current FROM epoch WHERE tag = ?", (tag,)).fetchone()
-    return None if row is None else Epoch(_key_of(row[0]), AuthorId(row[1]), row[2], bool(row[3]))
+    return None if row is None else Epoch(_cached_epoch_key(row[0]), AuthorId(row[1]), row[2], bool(row[3]))
 
 
 def epochs(db: sqlite3.Connection) -> list[Epoch]:
     """List all known epochs."""
     return [
-        Epoch(_key_of(secret), AuthorId(author), circle, bool(current))
+        Epoch(_cached_epoch_key(secret), AuthorId(author), circle, bool(current))
         for secret, author, circle, current in db.execute("SELECT secret, author, circle, current FROM epoch")
     ]
 
@@ -56,7 +59,7 @@ def epochs(db: sqlite3.Connection) -> list[Epoch]:
 def epochs_of(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
     """List a circle's epochs, newest first."""
     return [
-        Epoch(_key_of(secret), author, circle, bool(current))
+        Epoch(_cached_epoch_key(secret), author, circle, bool(current))
         for secret, current in db.execute(
             "SELECT secret, current FROM epoch WHERE author = ? AND circle = ?"
             " ORDER BY current DESC, made DESC",
@@ -71,7 +74,7 @@ def circles_of(db: sqlite3.Connection, author: AuthorId) -> list[str]:
     return [circle for (circle,) in rows]
 
 
-def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
+def unrecovered_circles(db: sqlite3.Connection, me: AuthorId) -> list[str]:
     """List the user's circles with a key but no record, as after a recovery until a member connects."""
     rows = db.execute(
         "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private' GROUP BY circle"
@@ -91,11 +94,11 @@ def rostered_circles(db: sqlite3.Connection) -> Mapping[str, NamedCircle]:
     return _read_rosters(db).circles
 
 
-def _read_rosters(db: sqlite3.Connection) -> _Rosters:
+def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
     """Open only the grants that are new since an earlier call."""
-    [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_RECENT)
-    if found := next((one for one in recent if one.stamp == stamp), None):
-        return found
+    [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_RECENT_SNAPSHOTS)
+    if result := next((snapshot for snapshot in recent if snapshot.stamp == stamp), None):
+        return result
     rows = db.execute(
         "SELECT id, secret FROM epoch CROSS JOIN record INDEXED BY record_grant"
         " ON scope = tag AND record.author = epoch.author AND kind = 'grant'"
@@ -103,36 +106,44 @@ def _read_rosters(db: sqlite3.Connection) -> _Rosters:
         " WHERE NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS copy ON copy.rowid = replaced.record"
         "  WHERE old = record.id AND copy.author = record.author AND copy.kind = 'grant'"
         "  AND copy.time < record.time - ?)",
-        (CORRECTION_MS,),
+        (CLOCK_CORRECTION_MS,),
     ).fetchall()
-    ids = {cid for cid, _ in rows}
-    earlier = max((one.opened for one in recent), key=lambda one: len(one.keys() & ids), default={})
-    opened = {cid: earlier[cid] if cid in earlier else _roster(db, cid, secret) for cid, secret in rows}
-    known = sorted(filter(None, opened.values()), key=lambda one: one.order)
-    _RECENT.appendleft(found := _Rosters(stamp, opened, tuple(known), named_circles(known)))
-    return found
+    grant_ids = {cid for cid, _ in rows}
+    cached = max(
+        (snapshot.by_grant for snapshot in recent),
+        key=lambda by_grant: len(by_grant.keys() & grant_ids),
+        default={},
+    )
+    opened = {
+        cid: cached[cid] if cid in cached else _open_grant_roster(db, cid, secret) for cid, secret in rows
+    }
+    sorted_rosters = sorted(filter(None, opened.values()), key=lambda roster: roster.order)
+    _RECENT_SNAPSHOTS.appendleft(
+        result := _RosterSnapshot(stamp, opened, tuple(sorted_rosters), named_circles(sorted_rosters))
+    )
+    return result
 
 
-def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
+def circle_choices(db: sqlite3.Connection) -> dict[str, bool]:
     """Map others' circles to whether the user joined or left."""
     return CIRCLE_CHOICE.members(db)
 
 
 def opt_into_circle(db: sqlite3.Connection, circle: str) -> None:
     """Note that the user has started or joined a team. Their queries go there, unless they once said no."""
-    choose_circle(db, circle, is_in=True)
-    if not ASKS_TEAM.of(circle).exists(db):
-        ASKS_TEAM.of(circle).put(db, True)
+    set_circle_choice(db, circle, is_in=True)
+    if not SENDS_QUERIES_TO_TEAM.of(circle).exists(db):
+        SENDS_QUERIES_TO_TEAM.of(circle).put(db, True)
 
 
-def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
+def set_circle_choice(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
     """Note whether the user wants to be in another person's circle."""
     CIRCLE_CHOICE.of(circle).put(db, is_in)
 
 
-def _roster(db: sqlite3.Connection, grant: Cid, secret: bytes) -> Roster | None:
+def _open_grant_roster(db: sqlite3.Connection, grant: Cid, secret: bytes) -> Roster | None:
     [block] = db.execute("SELECT block FROM record WHERE id = ?", (grant,)).fetchone()
-    return open_roster(decoded(block), EpochKey(secret))
+    return open_roster(decode_stored(block), EpochKey(secret))
 
 
 def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
@@ -144,7 +155,7 @@ def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[
         "  WHERE old = record.id AND later.author = record.author) ORDER BY time, id",
         (tag, author),
     )
-    return [decoded(block) for (block,) in rows]
+    return [decode_stored(block) for (block,) in rows]
 
 
 def add_epoch(

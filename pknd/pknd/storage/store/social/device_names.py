@@ -12,5 +12,5 @@ def device_names(db: sqlite3.Connection) -> dict[DeviceId, str]:
     return {DeviceId(bytes.fromhex(key)): name for key, name in DEVICE_NAME.members(db).items()}
 
 
-def name_device(db: sqlite3.Connection, device: DeviceId, name: str) -> None:
+def set_device_name(db: sqlite3.Connection, device: DeviceId, name: str) -> None:
     DEVICE_NAME.of(device).put(db, name)

@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.disputes import without_changes
-from pknd.storage.store.settings import FORGOTTEN, REFUSERS, STALE_REMOVALS
-from pknd.storage.store.social.teams import team_from
+from pknd.storage.store.settings import FORGOTTEN_CHANGE, REFUSING_MEMBERS, STALE_REMOVALS
+from pknd.storage.store.social.teams import team_from_root
 
 
-class Refusal(NamedTuple):
+class RemovalRefusal(NamedTuple):
     """Stale removals of `people` by `remover`. This machine first refused them at `time`, in ms."""
 
     circle: str
@@ -21,57 +21,63 @@ class Refusal(NamedTuple):
     time: int
 
 
-def note_refusal(db: sqlite3.Connection, refusal: Refusal) -> None:
+def save_removal_refusal(db: sqlite3.Connection, refusal: RemovalRefusal) -> None:
     """Store a refusal for the news. A peer that repeats its removals makes no further news."""
-    key = STALE_REMOVALS.of(refusal.remover)
-    noted = key.get(db) or {}
-    before, _ = noted.get(refusal.circle, ([], 0))
-    if new := sorted({one.hex() for one in refusal.people}.difference(before)):
-        noted[refusal.circle] = [*before, *new], refusal.time
-        key.put(db, noted)
+    setting = STALE_REMOVALS.of(refusal.remover)
+    by_circle = setting.get(db) or {}
+    known_people, _ = by_circle.get(refusal.circle, ([], 0))
+    if new_people := sorted({person.hex() for person in refusal.people}.difference(known_people)):
+        by_circle[refusal.circle] = [*known_people, *new_people], refusal.time
+        setting.put(db, by_circle)
 
 
-def refusals(db: sqlite3.Connection) -> list[Refusal]:
+def removal_refusals(db: sqlite3.Connection) -> list[RemovalRefusal]:
     return [
-        Refusal(circle, _person(remover), frozenset(map(_person, people)), time)
-        for remover, noted in STALE_REMOVALS.members(db).items()
-        for circle, (people, time) in noted.items()
+        RemovalRefusal(circle, _author_from_hex(remover), frozenset(map(_author_from_hex, people)), time)
+        for remover, by_circle in STALE_REMOVALS.members(db).items()
+        for circle, (people, time) in by_circle.items()
     ]
 
 
-def refusers(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
+def people_refusing_changes(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
     """Read the people whose machines refused this machine's last changes of a circle."""
-    return {_person(one) for one in REFUSERS.of(circle.encode(), "").members(db)}
+    return {
+        _author_from_hex(person_hex) for person_hex in REFUSING_MEMBERS.of(circle.encode(), "").members(db)
+    }
 
 
-def note_refuser(db: sqlite3.Connection, circle: str, person: AuthorId, *, refuses: bool) -> None:
+def set_refusing(db: sqlite3.Connection, circle: str, person: AuthorId, *, refuses: bool) -> None:
     if refuses:
-        REFUSERS.of(circle.encode(), person).put(db, True)
+        REFUSING_MEMBERS.of(circle.encode(), person).put(db, True)
     else:
-        REFUSERS.of(circle.encode(), person).remove(db)
+        REFUSING_MEMBERS.of(circle.encode(), person).remove(db)
 
 
 def forgotten_changes(db: sqlite3.Connection) -> dict[Cid, str]:
     """Map the changes that the user chose to forget to their circles."""
-    return {Cid(bytes.fromhex(one)): circle for one, circle in FORGOTTEN.members(db).items()}
+    return {
+        Cid(bytes.fromhex(change_hex)): circle for change_hex, circle in FORGOTTEN_CHANGE.members(db).items()
+    }
 
 
 def forget_changes(db: sqlite3.Connection, circle: str, changes: Collection[Cid]) -> None:
     """Delete changes and all that know them. Their keys stay, so the records under them stay readable."""
     for change in changes:
-        FORGOTTEN.of(change).put(db, circle)
-    for person in refusers(db, circle):
-        note_refuser(db, circle, person, refuses=False)
+        FORGOTTEN_CHANGE.of(change).put(db, circle)
+    for person in people_refusing_changes(db, circle):
+        set_refusing(db, circle, person, refuses=False)
     for (root,) in db.execute(
         "SELECT DISTINCT root FROM circle_change WHERE circle = ?", (circle,)
     ).fetchall():
-        if (team := team_from(db, circle, root)) is not None and any(one in team.log for one in changes):
-            kept = without_changes(team.log, changes)
-            gone = [(one.id,) for one in team.log.changes if one.id not in kept]
-            db.executemany("DELETE FROM circle_change WHERE id = ?", gone)
+        if (team := team_from_root(db, circle, root)) is not None and any(
+            change_id in team.log for change_id in changes
+        ):
+            remaining_log = without_changes(team.log, changes)
+            deleted_ids = [(change.id,) for change in team.log.changes if change.id not in remaining_log]
+            db.executemany("DELETE FROM circle_change WHERE id = ?", deleted_ids)
 
 
-def forgotten_tags(db: sqlite3.Connection, circle: str) -> list[bytes]:
+def forgotten_epoch_tags(db: sqlite3.Connection, circle: str) -> list[bytes]:
     """List the epochs of a circle whose changes were forgotten."""
     rows = db.execute(
         "SELECT tag FROM circle_key JOIN epoch USING (tag)"
@@ -81,5 +87,5 @@ def forgotten_tags(db: sqlite3.Connection, circle: str) -> list[bytes]:
     return [tag for (tag,) in rows]
 
 
-def _person(digits: str) -> AuthorId:
+def _author_from_hex(digits: str) -> AuthorId:
     return AuthorId(bytes.fromhex(digits))

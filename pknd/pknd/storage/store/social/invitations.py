@@ -9,8 +9,8 @@ from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
-from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.settings import ACCEPTED_OFFER, ASKS_TEAM, TEAM_OF_TWO
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.settings import ACCEPTED_OFFER, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 
 _MAX_LISTED_JOINS = 10
 
@@ -19,21 +19,21 @@ _MAX_LISTED_JOINS = 10
 class SavedInvitation:
     """An invitation with its history. `own`: made here. Times are in ms.
 
-    `person` is the guest who was admitted, or the inviter who admitted this person, at the time `joined`.
-    `ended` says why a received invitation is not tried any more. `proved`: its secret was sent.
+    `person` is the guest who was admitted, or the inviter who admitted this person, at the time `joined_at`.
+    `end_reason` says why a received invitation is not tried any more. `is_secret_sent`: its secret was sent.
     An invitation link has its `circle` once that is known. An own one works while its `basis` holds.
     """
 
     number: int
     text: str
     own: bool
-    made: int
+    created_at: int
     petname: str | None = None
     person: AuthorId | None = None
     name: str | None = None
-    joined: int | None = None
-    ended: str | None = None
-    proved: bool = False
+    joined_at: int | None = None
+    end_reason: str | None = None
+    is_secret_sent: bool = False
     circle: str | None = None
     basis: bytes | None = None
 
@@ -49,12 +49,12 @@ _COLUMNS = "number, text, own, made, petname, person, name, joined, ended, prove
 def saved_invitations(db: sqlite3.Connection, *, own: bool) -> list[SavedInvitation]:
     """List the invitations made here or received, the oldest first."""
     query = f"SELECT {_COLUMNS} FROM invitation WHERE own = ? ORDER BY number"  # noqa: S608
-    return [_saved(row) for row in db.execute(query, (own,))]
+    return [_invitation_from_row(row) for row in db.execute(query, (own,))]
 
 
 def find_invitation(db: sqlite3.Connection, number: int) -> SavedInvitation | None:
     row = db.execute(f"SELECT {_COLUMNS} FROM invitation WHERE number = ?", (number,)).fetchone()  # noqa: S608
-    return None if row is None else _saved(row)
+    return None if row is None else _invitation_from_row(row)
 
 
 def save_invitation(
@@ -67,46 +67,48 @@ def save_invitation(
         (text, own, now, petname),
     )
     row = db.execute(f"SELECT {_COLUMNS} FROM invitation WHERE text = ?", (text,)).fetchone()  # noqa: S608
-    return _saved(row)
+    return _invitation_from_row(row)
 
 
-def note_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str, now: int) -> bool:
+def mark_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str, now: int) -> bool:
     """Note who joined by an invitation. Return False if it is gone, or another person used it."""
-    changed = db.execute(
+    cursor = db.execute(
         "UPDATE invitation SET person = ?1, name = ?2, joined = coalesce(joined, ?3), ended = NULL"
         " WHERE number = ?4 AND coalesce(person, ?1) = ?1",
         (person, name or None, now, number),
     )
-    return changed.rowcount == 1
+    return cursor.rowcount == 1
 
 
-def joined_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
+def invitations_used_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
     """List the invitations by which a person joined after a time (ms), the latest first."""
-    told = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's roster tells of its guests
-    query = f"SELECT {_COLUMNS} FROM invitation WHERE {told} ORDER BY joined DESC LIMIT ?"  # noqa: S608
-    return [_saved(row) for row in db.execute(query, (after, _MAX_LISTED_JOINS))]
+    condition = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's roster tells of its guests
+    query = f"SELECT {_COLUMNS} FROM invitation WHERE {condition} ORDER BY joined DESC LIMIT ?"  # noqa: S608
+    return [_invitation_from_row(row) for row in db.execute(query, (after, _MAX_LISTED_JOINS))]
 
 
-def note_circle(db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None) -> None:
+def set_invitation_circle(
+    db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None
+) -> None:
     """Note the circle of an invitation link."""
     db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
     if (saved := find_invitation(db, number)) and (offer := ACCEPTED_OFFER.of(saved.content.pin)).exists(db):
         offer.remove(db)
-        note_team_of_two(db, circle)
+        mark_team_of_two(db, circle)
 
 
-def note_team_of_two(db: sqlite3.Connection, circle: str) -> None:
+def mark_team_of_two(db: sqlite3.Connection, circle: str) -> None:
     """Note that an introduction made a team. The user's queries do not go there."""
     TEAM_OF_TWO.of(circle).put(db, True)
-    ASKS_TEAM.of(circle).put(db, False)
+    SENDS_QUERIES_TO_TEAM.of(circle).put(db, False)
 
 
-def note_proved(db: sqlite3.Connection, number: int) -> None:
+def mark_secret_sent(db: sqlite3.Connection, number: int) -> None:
     """Note that the inviter is about to get the secret, and may have admitted us from now on."""
     db.execute("UPDATE invitation SET proved = 1 WHERE number = ?", (number,))
 
 
-def note_ended(db: sqlite3.Connection, number: int, reason: str) -> None:
+def mark_invitation_ended(db: sqlite3.Connection, number: int, reason: str) -> None:
     """Note why a received invitation is not tried any more."""
     db.execute("UPDATE invitation SET ended = ? WHERE number = ?", (reason, number))
 
@@ -114,7 +116,7 @@ def note_ended(db: sqlite3.Connection, number: int, reason: str) -> None:
 def remove_invitation(db: sqlite3.Connection, number: int) -> None:
     """Forget an invitation with its secret."""
     db.execute("DELETE FROM invitation WHERE number = ?", (number,))
-    erasure_needed(db)
+    schedule_erasure(db)
 
 
 def forget_old_invitations(db: sqlite3.Connection, *, own: bool, before: int) -> None:
@@ -124,19 +126,32 @@ def forget_old_invitations(db: sqlite3.Connection, *, own: bool, before: int) ->
             remove_invitation(db, saved.number)
 
 
-def _saved(row: tuple[Any, ...]) -> SavedInvitation:
-    number, text, own, made, petname, person, name, joined, ended, proved, circle, basis = row
+def _invitation_from_row(row: tuple[Any, ...]) -> SavedInvitation:
+    (
+        number,
+        text,
+        own,
+        created_at,
+        petname,
+        person,
+        name,
+        joined_at,
+        end_reason,
+        is_secret_sent,
+        circle,
+        basis,
+    ) = row
     return SavedInvitation(
         number,
         text,
         bool(own),
-        made,
+        created_at,
         petname,
         None if person is None else AuthorId(person),
         name,
-        joined,
-        ended,
-        bool(proved),
+        joined_at,
+        end_reason,
+        bool(is_secret_sent),
         circle,
         basis,
     )

@@ -17,36 +17,36 @@ _HAS_PUBLIC_ITEM = (
 )
 
 
-def publishing(db: sqlite3.Connection, people: Iterable[AuthorId]) -> tuple[AuthorId, ...]:
+def people_with_public_items(db: sqlite3.Connection, people: Iterable[AuthorId]) -> tuple[AuthorId, ...]:
     """Pick the people who have a current public item, in ascending order."""
     return tuple(person for person in sorted(people) if db.execute(_HAS_PUBLIC_ITEM, (person,)).fetchone())
 
 
 def lead_lists(db: sqlite3.Connection) -> list[LeadList]:
     rows = db.execute("SELECT partner, device, heard, authors FROM lead_list")
-    return [LeadList(partner, device, heard, _split(keys)) for partner, device, heard, keys in rows]
+    return [LeadList(partner, device, heard, _split_keys(keys)) for partner, device, heard, keys in rows]
 
 
-def _split(keys: bytes) -> tuple[AuthorId, ...]:
+def _split_keys(keys: bytes) -> tuple[AuthorId, ...]:
     return tuple(AuthorId(keys[start : start + KEY_BYTES]) for start in range(0, len(keys), KEY_BYTES))
 
 
-def put_lead_list(db: sqlite3.Connection, listed: LeadList) -> None:
+def put_lead_list(db: sqlite3.Connection, lead_list: LeadList) -> None:
     """Store a device's list in place of its last one. An empty list leaves no row."""
-    if not listed.authors:
-        remove_lead_list(db, listed)
+    if not lead_list.authors:
+        remove_lead_list(db, lead_list)
         return
-    row = listed.device, listed.partner, listed.last_connected, b"".join(listed.authors)
+    row = lead_list.device, lead_list.partner, lead_list.last_connected, b"".join(lead_list.authors)
     db.execute("REPLACE INTO lead_list (device, partner, heard, authors) VALUES (?, ?, ?, ?)", row)
     db.execute(
         "DELETE FROM lead_list WHERE device IN"
         " (SELECT device FROM lead_list WHERE partner = ? ORDER BY heard DESC LIMIT -1 OFFSET ?)",
-        (listed.partner, _MAX_DEVICES),
+        (lead_list.partner, _MAX_DEVICES),
     )
 
 
-def remove_lead_list(db: sqlite3.Connection, listed: LeadList) -> None:
-    db.execute("DELETE FROM lead_list WHERE device = ?", (listed.device,))
+def remove_lead_list(db: sqlite3.Connection, lead_list: LeadList) -> None:
+    db.execute("DELETE FROM lead_list WHERE device = ?", (lead_list.device,))
 
 
 def hidden_leads(db: sqlite3.Connection) -> set[AuthorId]:
@@ -58,20 +58,22 @@ def is_hidden_lead(db: sqlite3.Connection, author: AuthorId) -> bool:
     return db.execute("SELECT 1 FROM lead WHERE author = ?", (author,)).fetchone() is not None
 
 
-def hiding_due(
+def plan_lead_hiding(
     db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]
 ) -> tuple[set[AuthorId], set[AuthorId]]:
     """Find the leads that are yet to be hidden, and the hidden ones who are now `known` or were met."""
     hidden = hidden_leads(db)
     if not (hidden or leads):
         return set(), set()
-    met = {author for (author,) in db.execute("SELECT author FROM peer WHERE last_seen NOT NULL")}
-    return set(leads) - met - hidden, hidden.intersection(met.union(known))
+    direct_contacts = {author for (author,) in db.execute("SELECT author FROM peer WHERE last_seen NOT NULL")}
+    return set(leads) - direct_contacts - hidden, hidden.intersection(direct_contacts.union(known))
 
 
-def hide_leads(db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]) -> None:
-    """Carry out `hiding_due`."""
-    to_hide, to_show = hiding_due(db, leads, known)
+def update_hidden_leads(
+    db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]
+) -> None:
+    """Carry out `plan_lead_hiding`."""
+    to_hide, to_show = plan_lead_hiding(db, leads, known)
     db.executemany("INSERT INTO lead (author) VALUES (?)", [(author,) for author in to_hide])
     unhide_leads(db, to_show)
 
@@ -80,5 +82,5 @@ def unhide_leads(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> None:
     db.executemany("DELETE FROM lead WHERE author = ?", [(author,) for author in authors])
 
 
-def leads_without_room(db: sqlite3.Connection) -> set[AuthorId]:
+def leads_left_out_by_quota(db: sqlite3.Connection) -> set[AuthorId]:
     return {author for (author,) in db.execute("SELECT author FROM lead_cut WHERE is_left_out")}

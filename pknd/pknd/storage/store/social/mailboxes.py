@@ -45,10 +45,10 @@ def saved_mailboxes(db: sqlite3.Connection) -> list[SavedMailbox]:
 
 def save_mailbox(db: sqlite3.Connection, saved: SavedMailbox) -> SavedMailbox:
     """Update a mailbox, or add one whose number is 0."""
-    columns = [one.name for one in fields(saved)][1:]
+    columns = [field.name for field in fields(saved)][1:]
     [(number,)] = db.execute(
         f"INSERT INTO mailbox VALUES (nullif(?, 0){', ?' * len(columns)}) ON CONFLICT (number)"  # noqa: S608
-        f" DO UPDATE SET {', '.join(f'{one} = excluded.{one}' for one in columns)} RETURNING number",
+        f" DO UPDATE SET {', '.join(f'{column} = excluded.{column}' for column in columns)} RETURNING number",
         astuple(saved),
     )
     return replace(saved, number=number)
@@ -60,14 +60,14 @@ def remove_mailbox(db: sqlite3.Connection, number: int) -> None:
     MAILBOX_STATUS.of(number).remove(db)
 
 
-def saved_entries(db: sqlite3.Connection, mailbox: int) -> Iterator[tuple[str, bytes]]:
+def saved_file_entries(db: sqlite3.Connection, mailbox: int) -> Iterator[tuple[str, bytes]]:
     return db.execute("SELECT name, entry FROM mailbox_file WHERE mailbox = ? ORDER BY rowid", (mailbox,))
 
 
-def save_entries(db: sqlite3.Connection, mailbox: int, entries: Mapping[str, bytes | None]) -> None:
+def save_file_entries(db: sqlite3.Connection, mailbox: int, entries: Mapping[str, bytes | None]) -> None:
     """Write the notes on some files. None deletes one."""
     db.executemany(
-        "DELETE FROM mailbox_file WHERE mailbox = ? AND name = ?", [(mailbox, one) for one in entries]
+        "DELETE FROM mailbox_file WHERE mailbox = ? AND name = ?", [(mailbox, name) for name in entries]
     )
     rows = [(mailbox, name, entry) for name, entry in entries.items() if entry is not None]
     db.executemany("INSERT INTO mailbox_file VALUES (?, ?, ?)", rows)

@@ -11,49 +11,53 @@ from pkn_protocol.records.settings import PETNAME, TRUST, OwnSetting, own_settin
 from pknd.storage.store.records.removed_devices import is_void, removed_devices
 
 
-class HeldSetting(NamedTuple):
-    """A stored setting. `seen` is the local value at the last check, to detect changes."""
+class StoredSetting(NamedTuple):
+    """A stored setting. `last_local_value` is the local value at the last check, to detect changes."""
 
     setting: OwnSetting
-    seen: bytes
+    last_local_value: bytes
     received: int | None
     """None if it was signed in this home."""
 
 
-def shares_state(db: sqlite3.Connection) -> bool:
+def has_met_other_device(db: sqlite3.Connection) -> bool:
     """Tell whether this device has ever admitted or met another one of the user."""
     return db.execute("SELECT 1 FROM own_setting LIMIT 1").fetchone() is not None
 
 
-def held_settings(db: sqlite3.Connection) -> dict[str, HeldSetting]:
-    found = {}
+def stored_settings(db: sqlite3.Connection) -> dict[str, StoredSetting]:
+    settings = {}
     for block, seen, received in db.execute("SELECT block, seen, received FROM own_setting"):
         record = decode_record(block)
         if (setting := own_setting(record, record.author)) is not None:
-            found[setting.key] = HeldSetting(setting, seen, received)
-    return found
+            settings[setting.key] = StoredSetting(setting, seen, received)
+    return settings
 
 
 def setting_blocks(db: sqlite3.Connection) -> list[bytes]:
     return [block for (block,) in db.execute("SELECT block FROM own_setting")]
 
 
-def keep_setting(db: sqlite3.Connection, held: HeldSetting) -> None:
+def save_setting(db: sqlite3.Connection, stored: StoredSetting) -> None:
     db.execute(
         "INSERT OR REPLACE INTO own_setting (key, block, seen, received) VALUES (?, ?, ?, ?)",
-        (held.setting.key, held.setting.record.block, held.seen, held.received),
+        (stored.setting.key, stored.setting.record.block, stored.last_local_value, stored.received),
     )
 
 
-def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> list[HeldSetting]:
+def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> list[StoredSetting]:
     """Take back the trust and the petnames that a thief may have given; return all void settings.
 
     A loss of trust stays, since it may have been the user's last act on that device.
     """
     removed = {device for author, device in removed_devices(db) if author == me}
-    held = held_settings(db).values() if removed else ()
-    void = [one for one in held if one.setting.record.by in removed and is_void(db, one.setting.record)]
-    for setting in (one.setting for one in void if one.received is not None):
+    settings = stored_settings(db).values() if removed else ()
+    void_settings = [
+        stored
+        for stored in settings
+        if stored.setting.record.by in removed and is_void(db, stored.setting.record)
+    ]
+    for setting in (stored.setting for stored in void_settings if stored.received is not None):
         if setting.topic == TRUST:
             db.execute(
                 "UPDATE person SET trust = replace(trust, 'trusted', 'none'), since = min(since, ?)"
@@ -62,4 +66,4 @@ def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> lis
             )
         elif setting.topic == PETNAME:
             db.execute("UPDATE person SET petname = NULL WHERE lower(hex(author)) = ?", (setting.name,))
-    return void
+    return void_settings

@@ -12,7 +12,7 @@ from pkn_protocol.values import value_class
 MAX_ADDRESSES = 8
 """Addresses at which a peer was met, the latest first. Others are told the first of them."""
 MAX_PEERS = 10_000
-SavedBook = dict[str, tuple[str, int | None]]
+SavedAddressBook = dict[str, tuple[str, int | None]]
 """The origin and the last success of each address."""
 
 
@@ -21,8 +21,8 @@ class PeerRow:
     device: DeviceId
     author: AuthorId | None
     addresses: tuple[str, ...]
-    book: SavedBook
-    found: str
+    address_book: SavedAddressBook
+    found_via: str
     last_seen: int | None
     rtt_ms: float | None
     version: str | None
@@ -41,42 +41,44 @@ _COLUMNS = (
 
 def peers(db: sqlite3.Connection) -> list[PeerRow]:
     rows = db.execute(f"SELECT {_COLUMNS} FROM peer ORDER BY last_seen DESC LIMIT {MAX_PEERS}")  # noqa: S608
-    return [_row(row) for row in rows]
+    return [_peer_from_row(row) for row in rows]
 
 
 def get_peer(db: sqlite3.Connection, device: DeviceId) -> PeerRow | None:
     row = db.execute(f"SELECT {_COLUMNS} FROM peer WHERE device = ?", (device,)).fetchone()  # noqa: S608
-    return None if row is None else _row(row)
+    return None if row is None else _peer_from_row(row)
 
 
-def met(
+def record_connection(
     db: sqlite3.Connection,
     device: DeviceId,
     author: AuthorId,
     *,
     address: str | None,
-    found: str,
+    found_via: str,
     version: str,
     now: int,
 ) -> None:
     """Note an authenticated connection, with the device's dialable `address` if known."""
-    known = get_peer(db, device)
-    addresses = list(known.addresses) if known is not None else []
+    peer = get_peer(db, device)
+    addresses = list(peer.addresses) if peer is not None else []
     if address is not None:
-        addresses = [address, *(a for a in addresses if a != address)][:MAX_ADDRESSES]
+        addresses = [address, *(other_address for other_address in addresses if other_address != address)][
+            :MAX_ADDRESSES
+        ]
     db.execute(
         "INSERT INTO peer (device, author, addresses, found, last_seen, version)"
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
         " ON CONFLICT (device) DO UPDATE SET author = ?2, addresses = ?3, last_seen = ?5, version = ?6,"
         # Keep the first means of discovery, unless it is the uninformative 'inbound'.
         " found = CASE found WHEN 'inbound' THEN ?4 ELSE found END",
-        (device, author, json.dumps(addresses), found, now, version),
+        (device, author, json.dumps(addresses), found_via, now, version),
     )
-    if known is None:
+    if peer is None:
         _forget_strangers(db)
 
 
-def heard(
+def record_sign_of_life(
     db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int, version: str | None = None
 ) -> None:
     """Note a sign of life that came without a connection, as through a mailbox."""
@@ -88,35 +90,37 @@ def heard(
     )
 
 
-def last_heard(db: sqlite3.Connection) -> dict[AuthorId, int]:
+def last_heard_times(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Map people to the last sign of life from any of their devices."""
     return dict(db.execute("SELECT author, max(last_seen) FROM peer WHERE last_seen GROUP BY author"))
 
 
-def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, address: str, found: str) -> None:
+def add_address(
+    db: sqlite3.Connection, device: DeviceId, author: AuthorId, address: str, found_via: str
+) -> None:
     """Add an untried address after those that worked."""
-    known = get_peer(db, device)
-    addresses = () if known is None else known.addresses
+    peer = get_peer(db, device)
+    addresses = () if peer is None else peer.addresses
     if address not in addresses:
         db.execute(
             "INSERT INTO peer (device, author, addresses, found) VALUES (?1, ?2, ?3, ?4)"
             " ON CONFLICT (device) DO UPDATE SET addresses = ?3",
-            (device, author, json.dumps([*addresses[: MAX_ADDRESSES - 1], address]), str(found)),
+            (device, author, json.dumps([*addresses[: MAX_ADDRESSES - 1], address]), str(found_via)),
         )
 
 
-def save_book(db: sqlite3.Connection, device: DeviceId, book: SavedBook) -> None:
-    db.execute("UPDATE peer SET address_book = ? WHERE device = ?", (json.dumps(book), device))
+def save_address_book(db: sqlite3.Connection, device: DeviceId, address_book: SavedAddressBook) -> None:
+    db.execute("UPDATE peer SET address_book = ? WHERE device = ?", (json.dumps(address_book), device))
 
 
 def save_public_address(
-    db: sqlite3.Connection, device: DeviceId, address: str | None, book: SavedBook
+    db: sqlite3.Connection, device: DeviceId, address: str | None, address_book: SavedAddressBook
 ) -> None:
     db.execute("UPDATE peer SET public_address = ? WHERE device = ?", (address, device))
-    save_book(db, device, book)
+    save_address_book(db, device, address_book)
 
 
-def left(
+def record_disconnection(
     db: sqlite3.Connection, device: DeviceId, *, now: int, rtt_ms: float | None, bytes_in: int, bytes_out: int
 ) -> None:
     """Note a closed connection, and add its bytes to the totals."""
@@ -127,32 +131,32 @@ def left(
     )
 
 
-def violated(
+def record_violation(
     db: sqlite3.Connection,
     device: DeviceId,
     author: AuthorId,
     *,
     now: int,
-    refusal_ms: Callable[[int], int],
+    ban_duration_ms: Callable[[int], int],
     forgiven_after_ms: int,
 ) -> int:
     """Note a protocol violation, and return when the peer's ban ends (ms since 1970).
 
-    `refusal_ms` maps the number of faults to a duration. The count resets after `forgiven_after_ms`.
+    `ban_duration_ms` maps the number of faults to a duration. The count resets after `forgiven_after_ms`.
     """
-    known = get_peer(db, device)
-    lately = known is not None and now - known.refused_until < forgiven_after_ms
-    faults = 1 + (known.violations if known is not None and lately else 0)
-    until = now + refusal_ms(faults)
+    peer = get_peer(db, device)
+    has_recent_ban = peer is not None and now - peer.refused_until < forgiven_after_ms
+    faults = 1 + (peer.violations if peer is not None and has_recent_ban else 0)
+    ban_end = now + ban_duration_ms(faults)
     db.execute(
         "INSERT INTO peer (device, author, found, last_seen, violations, refused_until)"
         " VALUES (?1, ?2, 'inbound', ?3, ?4, ?5)"
         " ON CONFLICT (device) DO UPDATE SET violations = ?4, refused_until = ?5",
-        (device, author, now, faults, until),
+        (device, author, now, faults, ban_end),
     )
-    if known is None:
+    if peer is None:
         _forget_strangers(db)
-    return until
+    return ban_end
 
 
 def refused_devices(db: sqlite3.Connection, *, now: int) -> dict[DeviceId, int]:
@@ -173,6 +177,6 @@ def _forget_strangers(db: sqlite3.Connection) -> None:
         )
 
 
-def _row(row: tuple[object, ...]) -> PeerRow:
-    device, author, addresses, *rest, book = row
-    return PeerRow(device, author, tuple(json.loads(str(addresses))), json.loads(str(book)), *rest)  # type: ignore[arg-type]
+def _peer_from_row(row: tuple[object, ...]) -> PeerRow:
+    device, author, addresses, *rest, address_book = row
+    return PeerRow(device, author, tuple(json.loads(str(addresses))), json.loads(str(address_book)), *rest)  # type: ignore[arg-type]

@@ -11,9 +11,9 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.records.lookup import records_of_kind
 from pknd.storage.store.settings import CHOSEN_NAME
-from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.own_settings import has_met_other_device
 
 
 @value_class
@@ -40,7 +40,7 @@ def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: s
         "INSERT INTO person (author, trust, petname, since) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (author)"
         " DO UPDATE SET trust = ?2, petname = ?3,"
         " since = CASE WHEN trust = ?2 AND ?5 THEN since ELSE max(?4, since + 1) END",
-        (author, trust, petname, now, shares_state(db)),
+        (author, trust, petname, now, has_met_other_device(db)),
     )
 
 
@@ -50,7 +50,7 @@ def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None
     A row without a petname is deleted, unless friends or other devices may bring an older opinion.
     """
     db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
-    if shares_state(db):
+    if has_met_other_device(db):
         return
     db.execute(
         "DELETE FROM person WHERE author = ? AND petname IS NULL AND NOT EXISTS (SELECT 1 FROM recovery)",
@@ -60,13 +60,13 @@ def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None
 
 def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
     """Forget a person. With other devices the row stays, since they must learn that trust ended."""
-    if shares_state(db):
+    if has_met_other_device(db):
         db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
     else:
         db.execute("DELETE FROM person WHERE author = ?", (author,))
 
 
-def choose_petname(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
+def mark_petname_chosen(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
     """Note that the user typed a petname. Others come from claimed names."""
     CHOSEN_NAME.of(author).put(db, petname)
 
@@ -93,38 +93,42 @@ class Claims:
 
 
 def read_claims(
-    db: sqlite3.Connection, earlier: Mapping[AuthorId, Claims], *, now: int
+    db: sqlite3.Connection, cached: Mapping[AuthorId, Claims], *, now: int
 ) -> dict[AuthorId, Claims]:
-    """Read all authors' claims at `now` (ms since 1970). It keeps the `earlier` ones that still hold."""
-    found = {}
+    """Read all authors' claims at `now` (ms since 1970). It keeps the `cached` ones that still hold."""
+    claims_by_author = {}
     for author, stamp in db.execute("SELECT author, stamp FROM claim_stamp"):
-        claims = earlier.get(author)
+        claims = cached.get(author)
         if claims is None or claims.stamp != stamp or not claims.since <= now < claims.until:
-            given = [held.record for held in of_kind(db, "vouch", author)]
-            turns = [turn for vouch in given for turn in (vouch.time - MAX_AHEAD_MS, vouch.expires or 0)]
+            vouches = [stored.record for stored in records_of_kind(db, "vouch", author)]
+            change_times = [
+                time for vouch in vouches for time in (vouch.time - MAX_AHEAD_MS, vouch.expires or 0)
+            ]
             claims = Claims(
                 stamp,
-                max((turn for turn in turns if turn <= now), default=-math.inf),
-                min((turn for turn in turns if turn > now), default=math.inf),
+                max((time for time in change_times if time <= now), default=-math.inf),
+                min((time for time in change_times if time > now), default=math.inf),
                 claimed_names(db, author).get(author),
-                standing_vouches(given, now=now).get(author, frozenset()),
+                standing_vouches(vouches, now=now).get(author, frozenset()),
             )
-        found[author] = claims
-    return found
+        claims_by_author[author] = claims
+    return claims_by_author
 
 
 def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) -> Cid | None:
     """Return the id of an author's latest vouch or withdrawal for a person."""
-    found = None
-    for held in of_kind(db, "vouch", author):
-        if isinstance(held.record.body, Vouch) and held.record.body.person == person:
-            found = held.record.id
-    return found
+    latest_id = None
+    for stored in records_of_kind(db, "vouch", author):
+        if isinstance(stored.record.body, Vouch) and stored.record.body.person == person:
+            latest_id = stored.record.id
+    return latest_id
 
 
 def claimed_names(db: sqlite3.Connection, author: AuthorId | None = None) -> dict[AuthorId, str]:
     """Return the name in each author's latest unreplaced profile, or only in that of `author`."""
-    profiles = [held.record for held in of_kind(db, "profile", author) if held.record.understood]
+    profiles = [
+        stored.record for stored in records_of_kind(db, "profile", author) if stored.record.understood
+    ]
     replaced = {(record.author, old) for record in profiles for old in record.replaces}
     return {
         record.author: record.body.name
@@ -159,7 +163,7 @@ def author_of(db: sqlite3.Connection, device: DeviceId) -> AuthorId | None:
     return None if row is None else AuthorId(row[0])
 
 
-def authors_of_devices(db: sqlite3.Connection, prefix: str) -> list[AuthorId]:
+def authors_by_device_prefix(db: sqlite3.Connection, prefix: str) -> list[AuthorId]:
     """List the authors of the known peers whose device key begins with these hexadecimal digits."""
     rows = db.execute(
         "SELECT DISTINCT author FROM peer WHERE author IS NOT NULL AND instr(hex(device), ?) = 1",
@@ -177,7 +181,7 @@ def device_block(db: sqlite3.Connection, device: DeviceId) -> bytes | None:
     return None if row is None else bytes(row[0])
 
 
-def device_record(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
+def device_record_id(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
     row = db.execute("SELECT record FROM device WHERE device = ?", (device,)).fetchone()
     return None if row is None else Cid(row[0])
 

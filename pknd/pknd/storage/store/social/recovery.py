@@ -21,18 +21,18 @@ from pkn_protocol.records.recovery import (
 )
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import of_kind
-from pknd.storage.store.settings import STATE_CAME_BACK, STATES_READ
+from pknd.storage.store.records.lookup import records_of_kind
+from pknd.storage.store.settings import OWN_STATE_RESTORED_AT, RECOVERY_RECORDS_READ
 from pknd.storage.store.social.circles import add_epoch, end_epoch, rostered_circles
-from pknd.storage.store.social.other_devices import take_state
-from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.other_devices import adopt_state
+from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.people import holder_of_petname, set_opinion
 
-_CIRCLE = "trusted"
-_MARK_BYTES = 8
+_TRUSTED_CIRCLE = "trusted"
+_ID_PREFIX_BYTES = 8
 _MAX_RECORDS_READ = 64
 """Only the newest recovery records are read, since they repeat older keys and opinions."""
-_SERIES_RECORDS = 32
+_MAX_SERIES_RECORDS = 32
 """Records per series. With the growing wait between records, this limits a loop of trust changes to one an
 hour."""
 _SERIES_KEPT = 2
@@ -43,39 +43,39 @@ _SERIES_KEPT = 2
 class RecoveryProgress:
     """A recovery of the user's records from friends. Times are in ms since 1970.
 
-    This device's recovery records count up to `began`. `applied` is the restored state's time, or 0 until one
-    is complete. `came_back` is the time of the last restoration, or 0.
+    This device's recovery records count up to `began`. `applied_state_time` is the restored state's time, or
+    0 until one is complete. `restored_at` is the time of the last restoration, or 0.
     """
 
     began: int
-    applied: int
-    came_back: int
+    applied_state_time: int
+    restored_at: int
 
 
 def recovery_progress(db: sqlite3.Connection) -> RecoveryProgress | None:
     row = db.execute("SELECT began, applied FROM recovery").fetchone()
-    return None if row is None else RecoveryProgress(row[0], row[1], STATE_CAME_BACK.get(db) or 0)
+    return None if row is None else RecoveryProgress(row[0], row[1], OWN_STATE_RESTORED_AT.get(db) or 0)
 
 
 def begin_recovery(db: sqlite3.Connection, now: int) -> None:
     """Start a recovery, which accepts the user's states from before `now`."""
     db.execute("INSERT OR REPLACE INTO recovery (one, began) VALUES (1, ?)", (now,))
-    STATE_CAME_BACK.remove(db)
-    STATES_READ.remove(db)
+    OWN_STATE_RESTORED_AT.remove(db)
+    RECOVERY_RECORDS_READ.remove(db)
 
 
-def state_is_back(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
+def mark_state_restored(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
     """Note that another of the user's devices supplied the state, which ends the wait for friends.
 
     A recovery `by_words` stays on record, since the author's secret has yet to leave the disk.
     """
     if by_words:
-        _note_applied(db, now)
+        _mark_applied(db, now)
     else:
         db.execute("DELETE FROM recovery")
 
 
-def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
+def mark_rollback_detected(db: sqlite3.Connection, time: int) -> None:
     """Note an unknown recovery record that this device signed at `time` (ms), which proves a rollback."""
     db.execute(
         "INSERT INTO recovery (one, began) VALUES (1, ?1) ON CONFLICT DO UPDATE SET began = max(began, ?1)",
@@ -93,47 +93,47 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
     epochs = db.execute(
         "SELECT secret, circle, made FROM epoch WHERE author = ? AND (circle = ? OR circle LIKE 'did:key:%')"
         " ORDER BY made DESC, tag",
-        (me, _CIRCLE),
+        (me, _TRUSTED_CIRCLE),
     )
-    named = [
-        db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (one.last.tag,)).fetchone()
-        for _, one in sorted(rostered_circles(db).items())
-        if one.owner == me and one.members
+    named_circle_epochs = [
+        db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (circle.last.tag,)).fetchone()
+        for _, circle in sorted(rostered_circles(db).items())
+        if circle.owner == me and circle.members
     ]
     return SelfState(
         tuple(KnownPerson(AuthorId(author), *rest) for author, *rest in people),
-        tuple(KnownEpoch(*row) for row in (*epochs, *named)),
+        tuple(KnownEpoch(*row) for row in (*epochs, *named_circle_epochs)),
     )
 
 
 def own_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Record]:
     """List the user's recovery records, newest first."""
-    return [held.record for held in of_kind(db, KIND, me)][::-1]
+    return [stored.record for stored in records_of_kind(db, KIND, me)][::-1]
 
 
 def current_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Cid]:
     """List the unreplaced ones, newest first."""
     records = own_recovery_records(db, me)
-    replaced = _replaced(records)
+    replaced = _replaced_ids(records)
     return [record.id for record in records if record.id not in replaced]
 
 
-def own_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[Cid]]:
+def plan_recovery_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[Cid]]:
     """Return the next recovery record's series (None for a new one), and the series to retract.
 
     Series from before a recovery stay, since a friend may still bring a newer state.
     """
-    back = recovery_progress(db)
+    progress = recovery_progress(db)
     series = db.execute(
         "SELECT item, count(*) FROM record WHERE kind = ? AND author = ? AND item IS NOT NULL GROUP BY item"
         " HAVING min(time) > ? ORDER BY max(time) DESC, item",
-        (KIND, me, 0 if back is None else back.began),
+        (KIND, me, 0 if progress is None else progress.began),
     ).fetchall()
-    current = Cid(series[0][0]) if series and series[0][1] < _SERIES_RECORDS else None
+    current = Cid(series[0][0]) if series and series[0][1] < _MAX_SERIES_RECORDS else None
     return current, [Cid(item) for item, _ in series[_SERIES_KEPT:]]
 
 
-def put_back_state(
+def restore_state(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int, repairing: bool = False
 ) -> bool:
     """Restore state from new recovery records, and tell whether keys or opinions changed.
@@ -141,127 +141,159 @@ def put_back_state(
     `keys` open the records, and start with this device's. `now` is in ms since 1970. When `repairing`, local
     opinions are a backup's, so those that the records lack were given up.
     """
-    if shares_state(db):
-        return _take_states_of_devices(db, me, keys, now=now)
-    back = recovery_progress(db)
-    if back is None:
+    if has_met_other_device(db):
+        return _adopt_device_states(db, me, keys, now=now)
+    progress = recovery_progress(db)
+    if progress is None:
         return False
     records = [
         record
         for record in own_recovery_records(db, me)
-        if record.by != keys[0].public or record.time <= back.began
+        if record.by != keys[0].public or record.time <= progress.began
     ][:_MAX_RECORDS_READ]
-    marks = {cid_digest(record.id)[:_MARK_BYTES] for record in records}
-    read = STATES_READ.get(db) or b""
-    if marks <= {read[at : at + _MARK_BYTES] for at in range(0, len(read), _MARK_BYTES)}:
+    id_prefixes = {cid_digest(record.id)[:_ID_PREFIX_BYTES] for record in records}
+    read_prefixes = RECOVERY_RECORDS_READ.get(db) or b""
+    if id_prefixes <= {
+        read_prefixes[offset : offset + _ID_PREFIX_BYTES]
+        for offset in range(0, len(read_prefixes), _ID_PREFIX_BYTES)
+    }:
         return False
-    STATES_READ.put(db, b"".join(sorted(marks)))
-    opened = [(record, state) for record in records if (state := _opened(record, keys)) is not None]
-    if not opened:
+    RECOVERY_RECORDS_READ.put(db, b"".join(sorted(id_prefixes)))
+    decrypted = [(record, state) for record in records if (state := _decrypt_state(record, keys)) is not None]
+    if not decrypted:
         return False
     changed = sum(
-        add_epoch(db, EpochKey(one.secret), me, one.circle, now=one.made, current=False)
-        for _, state in opened
-        for one in state.epochs
+        add_epoch(db, EpochKey(epoch.secret), me, epoch.circle, now=epoch.made, current=False)
+        for _, state in decrypted
+        for epoch in state.epochs
     )
-    states = _current_states(opened)
-    is_copy = not repairing and max(opened, key=lambda one: one[0].time)[0].by == keys[0].public
-    if _put_back_people(db, me, states, began=back.began, is_copy=is_copy) or not back.applied:
+    states = _current_states(decrypted)
+    is_copy = (
+        not repairing
+        and max(decrypted, key=lambda record_and_state: record_and_state[0].time)[0].by == keys[0].public
+    )
+    if (
+        _restore_opinions(db, me, states, began=progress.began, is_copy=is_copy)
+        or not progress.applied_state_time
+    ):
         # The current key may be known to a person who lost the user's trust meanwhile.
-        end_epoch(db, me, _CIRCLE)
+        end_epoch(db, me, _TRUSTED_CIRCLE)
         changed += 1
-    newest = max(states, key=lambda one: one.time)
+    newest = max(states, key=lambda state: state.time)
     # No state is written until this one is complete, since it would lack people.
     db.execute("UPDATE recovery SET applied = ?", (newest.time if newest.whole else 0,))
-    STATE_CAME_BACK.put(db, now)
+    OWN_STATE_RESTORED_AT.put(db, now)
     return changed > 0
 
 
-def forget_states(
-    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], void: Collection[Cid]
+def forget_void_states(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], void_ids: Collection[Cid]
 ) -> None:
-    """Drop opinions restored only from `void` recovery records, which a thief may have written.
+    """Drop opinions restored only from `void_ids` recovery records, which a thief may have written.
 
-    `put_back_state` then reads the other records again.
+    `restore_state` then reads the other records again.
     """
     records = own_recovery_records(db, me)
-    if recovery_progress(db) is None or not any(record.id in void for record in records):
+    if recovery_progress(db) is None or not any(record.id in void_ids for record in records):
         return
-    said: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
+    opinions_by_void: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
     for record in records:
         # This device's states repeat the restored opinions.
-        if record.by != keys[0].public and (state := _opened(record, keys)) is not None:
-            said[record.id in void] |= {(one.author, one.trust, one.since) for one in state.people}
+        if record.by != keys[0].public and (state := _decrypt_state(record, keys)) is not None:
+            opinions_by_void[record.id in void_ids] |= {
+                (person.author, person.trust, person.since) for person in state.people
+            }
     db.executemany(
-        "DELETE FROM person WHERE author = ? AND trust = ? AND since = ?", said[True] - said[False]
+        "DELETE FROM person WHERE author = ? AND trust = ? AND since = ?",
+        opinions_by_void[True] - opinions_by_void[False],
     )
-    STATES_READ.remove(db)
+    RECOVERY_RECORDS_READ.remove(db)
 
 
-def _take_states_of_devices(
+def _adopt_device_states(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int
 ) -> bool:
     """Take the newest whole state of each other device, and the one that this device has lost."""
-    back, changed = recovery_progress(db), False
-    lost = -1 if back is None else back.began
-    records = [one for one in own_recovery_records(db, me) if one.by != keys[0].public or one.time <= lost]
-    read: set[bytes] = set()
+    progress, changed = recovery_progress(db), False
+    lost_until = -1 if progress is None else progress.began
+    records = [
+        record
+        for record in own_recovery_records(db, me)
+        if record.by != keys[0].public or record.time <= lost_until
+    ]
+    devices_read: set[bytes] = set()
     # After a recovery by words there is no better source of trust than the lost devices.
-    has_nothing = back is not None and not back.applied and len(keys) > 1
-    for (_, by), group in groupby(records[:_MAX_RECORDS_READ], key=lambda one: (one.time, one.by)):
-        parts = [state for one in group if by not in read and (state := _opened(one, keys)) is not None]
-        if parts and len({one.part for one in parts}) == parts[0].parts:
-            read.add(by)
+    has_nothing = progress is not None and not progress.applied_state_time and len(keys) > 1
+    for (_, device), group in groupby(
+        records[:_MAX_RECORDS_READ], key=lambda record: (record.time, record.by)
+    ):
+        parts = [
+            state
+            for record in group
+            if device not in devices_read and (state := _decrypt_state(record, keys)) is not None
+        ]
+        if parts and len({part.part for part in parts}) == parts[0].parts:
+            devices_read.add(device)
             for part in parts:
-                changed |= take_state(db, me, part, is_own=has_nothing or by == keys[0].public)
-    if keys[0].public in read or (read and has_nothing):
-        _note_applied(db, now)
+                changed |= adopt_state(db, me, part, is_own=has_nothing or device == keys[0].public)
+    if keys[0].public in devices_read or (devices_read and has_nothing):
+        _mark_applied(db, now)
     return changed
 
 
-def _note_applied(db: sqlite3.Connection, now: int) -> None:
+def _mark_applied(db: sqlite3.Connection, now: int) -> None:
     if db.execute("UPDATE recovery SET applied = ? WHERE NOT applied", (now,)).rowcount:
-        STATE_CAME_BACK.put(db, now)
+        OWN_STATE_RESTORED_AT.put(db, now)
 
 
-def _opened(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | None:
+def _decrypt_state(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | None:
     return next((state for key in keys if (state := open_recovery(record, key)) is not None), None)
 
 
-def _replaced(records: Sequence[Record]) -> set[Cid]:
+def _replaced_ids(records: Sequence[Record]) -> set[Cid]:
     return {old for record in records for old in record.replaces}
 
 
-def _current_states(opened: Sequence[tuple[Record, SelfState]]) -> list[DatedState]:
+def _current_states(decrypted: Sequence[tuple[Record, SelfState]]) -> list[DatedState]:
     """Return the unreplaced states, with their parts joined."""
-    replaced = _replaced([record for record, _ in opened])
-    found: list[DatedState] = []
-    for (time, _), group in groupby(opened, key=lambda one: (one[0].time, one[0].by)):
+    replaced = _replaced_ids([record for record, _ in decrypted])
+    states: list[DatedState] = []
+    for (time, _), group in groupby(
+        decrypted, key=lambda record_and_state: (record_and_state[0].time, record_and_state[0].by)
+    ):
         parts = [state for record, state in group if record.id not in replaced]
         if parts:
             people = tuple(person for state in parts for person in state.people)
-            found.append(DatedState(time, people, len({one.part for one in parts}) == parts[0].parts))
-    return found
+            states.append(DatedState(time, people, len({part.part for part in parts}) == parts[0].parts))
+    return states
 
 
-def _put_back_people(
+def _restore_opinions(
     db: sqlite3.Connection, me: AuthorId, states: Sequence[DatedState], *, began: int, is_copy: bool
 ) -> bool:
     """Restore the states' opinions except where the user formed newer ones, and tell whether any changed.
 
     `is_copy` means that this device's key signed the newest state, perhaps in a copied home.
     """
-    question = "SELECT author, trust, petname FROM person ORDER BY author"
-    before = db.execute(question).fetchall()
-    older = db.execute(
+    query = "SELECT author, trust, petname FROM person ORDER BY author"
+    before = db.execute(query).fetchall()
+    older_opinions = db.execute(
         "SELECT author, trust, petname, since FROM person WHERE since <= ?",
-        (min(began, max(one.time for one in states)),),
+        (min(began, max(state.time for state in states)),),
     ).fetchall()
-    kept = unknown_to([KnownPerson(*row) for row in older], states) if is_copy else set()
-    db.executemany("DELETE FROM person WHERE author = ?", [row[:1] for row in older if row[0] not in kept])
-    for one in merged_people(states):
-        if one.author == me or db.execute("SELECT 1 FROM person WHERE author = ?", (one.author,)).fetchone():
+    authors_to_keep = unknown_to([KnownPerson(*row) for row in older_opinions], states) if is_copy else set()
+    db.executemany(
+        "DELETE FROM person WHERE author = ?",
+        [row[:1] for row in older_opinions if row[0] not in authors_to_keep],
+    )
+    for person in merged_people(states):
+        if (
+            person.author == me
+            or db.execute("SELECT 1 FROM person WHERE author = ?", (person.author,)).fetchone()
+        ):
             continue
-        taken = one.petname is not None and holder_of_petname(db, one.petname) is not None
-        set_opinion(db, one.author, one.trust, None if taken else one.petname, one.since)
-    return bool(db.execute(question).fetchall() != before)
+        is_petname_taken = person.petname is not None and holder_of_petname(db, person.petname) is not None
+        set_opinion(
+            db, person.author, person.trust, None if is_petname_taken else person.petname, person.since
+        )
+    return bool(db.execute(query).fetchall() != before)

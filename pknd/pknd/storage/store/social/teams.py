@@ -15,14 +15,14 @@ from pkn_protocol.records.rosters import NamedCircle
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
 from pkn_protocol.teams.log import ORIGINAL, ChangeLog
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.storage.store.settings import CONTINUED
+from pknd.storage.store.settings import CONTINUATION_ROOT
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
 
 
 class _TeamSnapshot(NamedTuple):
-    """A team as read from so many `rows`, of which the last has this number and stamp."""
+    """A team as read from so many `row_count`, of which the last has this number and stamp."""
 
-    rows: int
+    row_count: int
     rowid: int
     stamp: int
     team: Team
@@ -31,16 +31,16 @@ class _TeamSnapshot(NamedTuple):
 def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
     """Read a circle that has changes, from those that the user follows."""
     # Another device's choice may come before the changes.
-    root = CONTINUED.of(circle).get(db)
-    return (team_from(db, circle, root) if root else None) or team_from(db, circle, ORIGINAL)
+    root = CONTINUATION_ROOT.of(circle).get(db)
+    return (team_from_root(db, circle, root) if root else None) or team_from_root(db, circle, ORIGINAL)
 
 
-def choose_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    CONTINUED.of(circle).put(db, root)
+def choose_log_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
+    CONTINUATION_ROOT.of(circle).put(db, root)
 
 
-def chosen_roots(db: sqlite3.Connection) -> dict[str, bytes]:
-    return {circle: root for circle, root in CONTINUED.members(db).items() if root}
+def chosen_log_roots(db: sqlite3.Connection) -> dict[str, bytes]:
+    return {circle: root for circle, root in CONTINUATION_ROOT.members(db).items() if root}
 
 
 def continuations(db: sqlite3.Connection) -> list[Team]:
@@ -48,38 +48,40 @@ def continuations(db: sqlite3.Connection) -> list[Team]:
     rows = db.execute(
         "SELECT circle, root FROM circle_change WHERE root <> x'' GROUP BY circle, root ORDER BY min(rowid)"
     )
-    return [team for circle, root in rows.fetchall() if (team := team_from(db, circle, root)) is not None]
+    return [
+        team for circle, root in rows.fetchall() if (team := team_from_root(db, circle, root)) is not None
+    ]
 
 
-def team_from(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
+def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
     """Read the changes from one root. Only the rows that are new since an earlier call are decoded."""
-    first = db.execute(
+    first_row = db.execute(
         "SELECT stamp FROM circle_change WHERE circle = ? AND root = ? ORDER BY rowid LIMIT 1", (circle, root)
     ).fetchone()
-    if first is None:
+    if first_row is None:
         return None
-    snapshots = _snapshots(first[0])
+    snapshots = _recent_snapshots(first_row[0])
     empty = _TeamSnapshot(0, 0, 0, Team(ChangeLog(circle, root), {}))
-    base = next((one for one in tuple(snapshots) if _still_holds(db, one)), empty)
+    base = next((snapshot for snapshot in tuple(snapshots) if _is_snapshot_valid(db, snapshot)), empty)
     rows = db.execute(
         "SELECT rowid, stamp, id, block FROM circle_change"
         " WHERE circle = ? AND root = ? AND rowid > ? ORDER BY rowid",
         (circle, root, base.rowid),
     ).fetchall()
     # A repair copies rows unchecked. Members give a damaged change again.
-    new = [
+    new_changes = [
         read_change(decode_record(block))
         for _, _, cid, block in rows
         if isinstance(block, bytes) and dag_cbor_cid(block) == cid
     ]
-    log = base.team.log.extended(new) if new else base.team.log
+    log = base.team.log.extended(new_changes) if new_changes else base.team.log
     if not log.changes:
         return None
-    team = Team(log, _held_epochs(db, log))
+    team = Team(log, _stored_epochs(db, log))
     if not rows and team == base.team:
         return base.team
     rowid, stamp = rows[-1][:2] if rows else (base.rowid, base.stamp)
-    snapshots.appendleft(_TeamSnapshot(base.rows + len(rows), rowid, stamp, team))
+    snapshots.appendleft(_TeamSnapshot(base.row_count + len(rows), rowid, stamp, team))
     return team
 
 
@@ -98,16 +100,16 @@ def known_circles(db: sqlite3.Connection) -> dict[str, AnyCircle]:
     return {**rostered_circles(db), **teams(db)}
 
 
-def roster_circles(db: sqlite3.Connection, owner: AuthorId) -> dict[str, NamedCircle]:
+def owned_roster_circles(db: sqlite3.Connection, owner: AuthorId) -> dict[str, NamedCircle]:
     """Read a person's circles whose members their rosters still decide."""
-    circles = {name: one for name, one in rostered_circles(db).items() if one.owner == owner}
-    return {name: one for name, one in circles.items() if one.admins and team_of(db, name) is None}
+    circles = {name: circle for name, circle in rostered_circles(db).items() if circle.owner == owner}
+    return {name: circle for name, circle in circles.items() if circle.admins and team_of(db, name) is None}
 
 
 def circle_people(db: sqlite3.Connection) -> set[AuthorId]:
     """Find everybody who is or was in a known circle."""
-    listed = {person for roster in rosters(db) for person in (roster.owner, *roster.members)}
-    return listed.union(*(team.people | team.former for team in teams(db).values()))
+    roster_people = {person for roster in rosters(db) for person in (roster.owner, *roster.members)}
+    return roster_people.union(*(team.people | team.former for team in teams(db).values()))
 
 
 def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root: bytes, now: int) -> None:
@@ -115,25 +117,27 @@ def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root
     db.executemany(
         "INSERT OR REPLACE INTO circle_change (id, circle, block, device, received, root)"
         " VALUES (?, ?, ?, ?, ?, ?)",
-        [(one.id, one.circle, one.block, device, now, root) for one, device in changes.items()],
+        [(change.id, change.circle, change.block, device, now, root) for change, device in changes.items()],
     )
 
 
 def device_blocks(db: sqlite3.Connection, changes: Iterable[Change]) -> list[bytes]:
     """Read the `device` records of those who signed some changes."""
-    signers: dict[tuple[AuthorId, DeviceId], Cid] = {(one.author, one.by): one.id for one in changes}
+    signers: dict[tuple[AuthorId, DeviceId], Cid] = {
+        (change.author, change.by): change.id for change in changes
+    }
     return [
-        db.execute("SELECT device FROM circle_change WHERE id = ?", (one,)).fetchone()[0]
-        for one in signers.values()
+        db.execute("SELECT device FROM circle_change WHERE id = ?", (change_id,)).fetchone()[0]
+        for change_id in signers.values()
     ]
 
 
-def arrivals_of(db: sqlite3.Connection, circle: str) -> dict[Cid, int]:
+def change_arrival_times(db: sqlite3.Connection, circle: str) -> dict[Cid, int]:
     """Read when each change of a circle came, in ms since 1970."""
     return dict(db.execute("SELECT id, received FROM circle_change WHERE circle = ?", (circle,)))
 
 
-def arrival_of(db: sqlite3.Connection, change: Cid) -> int:
+def change_arrival_time(db: sqlite3.Connection, change: Cid) -> int:
     """Read when a change came, in ms since 1970; 0 if it is not held."""
     row = db.execute("SELECT received FROM circle_change WHERE id = ?", (change,)).fetchone()
     return 0 if row is None else int(row[0])
@@ -163,27 +167,29 @@ def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
 
 
 @lru_cache(maxsize=512)
-def _snapshots(first_stamp: int) -> deque[_TeamSnapshot]:
+def _recent_snapshots(first_stamp: int) -> deque[_TeamSnapshot]:
     """Hold the last states of one circle in one database. A reader may be behind the writer."""
     return deque(maxlen=3)
 
 
-def _still_holds(db: sqlite3.Connection, snapshot: _TeamSnapshot) -> bool:
+def _is_snapshot_valid(db: sqlite3.Connection, snapshot: _TeamSnapshot) -> bool:
     row = db.execute(
         "SELECT count(*), (SELECT stamp FROM circle_change WHERE rowid = ?2) FROM circle_change"
         " WHERE circle = ?1 AND root = ?3 AND rowid <= ?2",
         (snapshot.team.id, snapshot.rowid, snapshot.team.log.root),
     ).fetchone()
-    return tuple(row) == (snapshot.rows, snapshot.stamp)
+    return tuple(row) == (snapshot.row_count, snapshot.stamp)
 
 
-def _held_epochs(db: sqlite3.Connection, log: ChangeLog) -> dict[bytes, Cid]:
+def _stored_epochs(db: sqlite3.Connection, log: ChangeLog) -> dict[bytes, Cid]:
     # An `epoch` change may name any tag, and must not make members give away the key of another circle.
-    own = {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE circle = ?", (log.circle,))}
-    tags = dict(db.execute("SELECT change, tag FROM circle_key JOIN epoch USING (tag)"))
-    old = {
+    circle_tags = {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE circle = ?", (log.circle,))}
+    tag_by_change = dict(db.execute("SELECT change, tag FROM circle_key JOIN epoch USING (tag)"))
+    old_epochs = {
         act.tag: change.id
         for change, act in log.acts(OldEpoch)
-        if act.tag in own and change.author == log.changes[0].author and not log.is_void(change.id)
+        if act.tag in circle_tags and change.author == log.changes[0].author and not log.is_void(change.id)
     }
-    return old | {tags[change.id]: change.id for change, _ in log.acts(Key) if change.id in tags}
+    return old_epochs | {
+        tag_by_change[change.id]: change.id for change, _ in log.acts(Key) if change.id in tag_by_change
+    }

@@ -14,17 +14,17 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import RECOGNISED_MARK as WORDS
 from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES
-from pknd.storage.store.records.lookup import OWN_DATE, Filter, filter_clauses
-from pknd.storage.store.rows import parts, select_in
+from pknd.storage.store.records.lookup import OWN_DATE, ItemFilter, filter_clauses
+from pknd.storage.store.rows import select_in, slice_into_batches
 from pknd.storage.store.settings import OWNER_SQL
 
-_FEED = (
+_FEED_COLUMNS = (
     "number, url, title, site, tags, every, etag, modified, added, looked, due, not_before, failures, problem"
     ", first_url"
 )
-_ENTRY = "feed, guid, address, digest, item, record, written, expires, listed"
-_AT_ONCE = 500
-IS_TOUCHED = (
+_ENTRY_COLUMNS = "feed, guid, address, digest, item, record, written, expires, listed"
+_BATCH_SIZE = 500
+IS_TOUCHED_BY_USER = (
     "EXISTS (SELECT 1 FROM record WHERE item = {}"  # noqa: S608
     f" AND +author = {OWNER_SQL} AND (+kind <> 'bookmark' OR expires IS NULL))"
 )
@@ -36,12 +36,12 @@ _DOWNLOADS = (
     " AS file CROSS JOIN link ON link.record = file.rowid"
 )
 """SQL for the expiring versions of downloads. `target` is the entry."""
-_REMARKED = (
+_REMARKED_ITEMS = (
     "SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share')"  # noqa: S608
     f" AND author = {OWNER_SQL} AND rowid NOT IN (SELECT rowid FROM record WHERE mark = '{WORDS}')"
 )
-_MARKED = (
-    f"{_REMARKED} UNION SELECT target FROM {_DOWNLOADS} WHERE file.item IN ({_REMARKED})"  # noqa: S608
+_ITEMS_TO_KEEP = (
+    f"{_REMARKED_ITEMS} UNION SELECT target FROM {_DOWNLOADS} WHERE file.item IN ({_REMARKED_ITEMS})"  # noqa: S608
     " OR EXISTS (SELECT 1 FROM record WHERE item = file.item AND head AND expires IS NULL)"
 )
 """SQL for the items with a remark of the user, and the entries with a remarked or edited download."""
@@ -55,7 +55,7 @@ _IS_ARCHIVED = (
 """SQL for an episode that is older than the subscription, and not among its show's newest.
 
 A deleted episode has lost its date, and counts as a newer one."""
-_IS_LOST = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
+_IS_ITEM_MISSING = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
 _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
 
@@ -93,9 +93,9 @@ class StoredEntry:
     digest: bytes
     item: Cid
     record: Cid
-    written: int
+    written_at: int
     expires: int | None
-    listed: bool = True
+    is_listed: bool = True
 
 
 @value_class
@@ -112,32 +112,34 @@ def digest_of(text: str) -> bytes:
 
 
 def all_feeds(db: sqlite3.Connection) -> list[StoredFeed]:
-    rows = db.execute(f"SELECT {_FEED} FROM feed ORDER BY title COLLATE NOCASE, number")  # noqa: S608
-    return [_feed(row) for row in rows]
+    rows = db.execute(f"SELECT {_FEED_COLUMNS} FROM feed ORDER BY title COLLATE NOCASE, number")  # noqa: S608
+    return [_feed_from_row(row) for row in rows]
 
 
-def feed_numbered(db: sqlite3.Connection, number: int) -> StoredFeed | None:
-    row = db.execute(f"SELECT {_FEED} FROM feed WHERE number = ?", (number,)).fetchone()  # noqa: S608
-    return None if row is None else _feed(row)
+def feed_by_number(db: sqlite3.Connection, number: int) -> StoredFeed | None:
+    row = db.execute(f"SELECT {_FEED_COLUMNS} FROM feed WHERE number = ?", (number,)).fetchone()  # noqa: S608
+    return None if row is None else _feed_from_row(row)
 
 
-def feed_at(db: sqlite3.Connection, url: str) -> StoredFeed | None:
-    row = db.execute(f"SELECT {_FEED} FROM feed WHERE url = ?", (url,)).fetchone()  # noqa: S608
-    return None if row is None else _feed(row)
+def feed_by_url(db: sqlite3.Connection, url: str) -> StoredFeed | None:
+    row = db.execute(f"SELECT {_FEED_COLUMNS} FROM feed WHERE url = ?", (url,)).fetchone()  # noqa: S608
+    return None if row is None else _feed_from_row(row)
 
 
 def add_feed(db: sqlite3.Connection, feed: StoredFeed) -> int:
     """Store a new feed, and return its assigned number."""
-    columns, values = _FEED.partition(", ")[2], _values(feed)
-    marks = ", ".join("?" * len(values))
-    found = db.execute(f"INSERT INTO feed ({columns}) VALUES ({marks}) RETURNING number", values)  # noqa: S608
-    return int(found.fetchone()[0])
+    columns, values = _FEED_COLUMNS.partition(", ")[2], _feed_values(feed)
+    placeholders = ", ".join("?" * len(values))
+    cursor = db.execute(f"INSERT INTO feed ({columns}) VALUES ({placeholders}) RETURNING number", values)  # noqa: S608
+    return int(cursor.fetchone()[0])
 
 
 def put_feed(db: sqlite3.Connection, feed: StoredFeed) -> None:
     """Update a feed, unless it was removed meanwhile."""
-    columns = " = ?, ".join(_FEED.split(", ")[1:])
-    db.execute(f"UPDATE OR IGNORE feed SET {columns} = ? WHERE number = ?", (*_values(feed), feed.number))  # noqa: S608
+    columns = " = ?, ".join(_FEED_COLUMNS.split(", ")[1:])
+    db.execute(
+        f"UPDATE OR IGNORE feed SET {columns} = ? WHERE number = ?", (*_feed_values(feed), feed.number)
+    )  # noqa: S608
 
 
 def remove_feed(db: sqlite3.Connection, number: int) -> None:
@@ -152,30 +154,30 @@ def remove_feed(db: sqlite3.Connection, number: int) -> None:
 
 def entries_of(db: sqlite3.Connection, feed: int) -> dict[bytes, StoredEntry]:
     """Return a feed's entries by the digest of their id."""
-    rows = db.execute(f"SELECT {_ENTRY} FROM feed_entry WHERE feed = ?", (feed,))  # noqa: S608
-    return {entry.guid: entry for entry in map(_entry, rows)}
+    rows = db.execute(f"SELECT {_ENTRY_COLUMNS} FROM feed_entry WHERE feed = ?", (feed,))  # noqa: S608
+    return {entry.guid: entry for entry in map(_entry_from_row, rows)}
 
 
-def entries_at(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[bytes, StoredEntry]:
+def entries_by_url_digest(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[bytes, StoredEntry]:
     """Find entries of any feed by the digest of their URL."""
-    found = {}
-    for part in parts(list(addresses), _AT_ONCE):
-        for row in select_in(db, f"SELECT {_ENTRY} FROM feed_entry WHERE address IN", part):  # noqa: S608
-            entry = _entry(row)
-            found[entry.address or b""] = entry
-    return found
+    entries = {}
+    for batch in slice_into_batches(list(addresses), _BATCH_SIZE):
+        for row in select_in(db, f"SELECT {_ENTRY_COLUMNS} FROM feed_entry WHERE address IN", batch):  # noqa: S608
+            entry = _entry_from_row(row)
+            entries[entry.address or b""] = entry
+    return entries
 
 
-def marked_entries(db: sqlite3.Connection) -> list[Cid]:
+def entries_to_keep(db: sqlite3.Connection) -> list[Cid]:
     """List expiring entries that the user wants, also those of a feed that she no longer follows."""
     rows = db.execute(
-        f"SELECT DISTINCT item FROM record INDEXED BY record_head WHERE item IN ({_MARKED}) AND head"  # noqa: S608
+        f"SELECT DISTINCT item FROM record INDEXED BY record_head WHERE item IN ({_ITEMS_TO_KEEP}) AND head"  # noqa: S608
         f" AND author = {OWNER_SQL} AND kind = 'bookmark' AND audience = 'private' AND expires NOT NULL"
     )
     return [Cid(item) for (item,) in rows]
 
 
-def outlived_downloads(db: sqlite3.Connection, device: bytes, *, now: int) -> list[tuple[Cid, int | None]]:
+def downloads_to_prolong(db: sqlite3.Connection, device: bytes, *, now: int) -> list[tuple[Cid, int | None]]:
     """List the downloads that would expire before their entry, each with the entry's date.
 
     Some entries change every few hours. So the gap must exceed an eighth of the download's remaining time.
@@ -192,7 +194,7 @@ def outlived_downloads(db: sqlite3.Connection, device: bytes, *, now: int) -> li
     ).fetchall()
 
 
-def note_kept(db: sqlite3.Connection, version: Record) -> None:
+def record_prolonged_entry(db: sqlite3.Connection, version: Record) -> None:
     values = (version.id, version.expires, version.item_id)
     db.execute("UPDATE feed_entry SET record = ?, expires = ? WHERE item = ?", values)
 
@@ -203,30 +205,34 @@ def removable_entries(db: sqlite3.Connection, feed: int) -> list[Cid]:
         "SELECT item FROM feed_entry AS one WHERE feed = ?1 AND expires IS NOT NULL"  # noqa: S608
         " AND EXISTS (SELECT 1 FROM record WHERE id = one.record AND head)"
         " AND NOT EXISTS (SELECT 1 FROM feed_entry AS other WHERE other.item = one.item AND other.feed <> ?1)"
-        f" AND item NOT IN ({_MARKED})",
+        f" AND item NOT IN ({_ITEMS_TO_KEEP})",
         (feed,),
     )
     items = [Cid(item) for (item,) in rows]
-    twins = f"SELECT twin FROM feed_twin WHERE NOT {IS_TOUCHED.format('twin')} AND kept = ?"  # noqa: S608
-    return items + [Cid(twin) for item in items for (twin,) in db.execute(twins, (item,))]
+    duplicates_query = (
+        f"SELECT twin FROM feed_twin WHERE NOT {IS_TOUCHED_BY_USER.format('twin')} AND kept = ?"  # noqa: S608
+    )
+    return items + [
+        Cid(duplicate) for item in items for (duplicate,) in db.execute(duplicates_query, (item,))
+    ]
 
 
 def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
     """Store entries, unless their feed was removed meanwhile."""
-    for one in entries:
+    for entry in entries:
         db.execute(
-            f"INSERT OR REPLACE INTO feed_entry ({_ENTRY}) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"  # noqa: S608
+            f"INSERT OR REPLACE INTO feed_entry ({_ENTRY_COLUMNS}) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"  # noqa: S608
             " WHERE EXISTS (SELECT 1 FROM feed WHERE number = ?1) AND ?5 NOT IN (SELECT twin FROM feed_twin)",
             (
-                one.feed,
-                one.guid,
-                one.address,
-                one.digest,
-                one.item,
-                one.record,
-                one.written,
-                one.expires,
-                one.listed,
+                entry.feed,
+                entry.guid,
+                entry.address,
+                entry.digest,
+                entry.item,
+                entry.record,
+                entry.written_at,
+                entry.expires,
+                entry.is_listed,
             ),
         )
 
@@ -239,11 +245,11 @@ def rename_entries(db: sqlite3.Connection, feed: int, keys: Iterable[tuple[bytes
     )
 
 
-def note_listed(db: sqlite3.Connection, feed: int, listed: Collection[bytes], *, now: int) -> None:
+def update_listed_entries(db: sqlite3.Connection, feed: int, guids: Collection[bytes], *, now: int) -> None:
     """Note which entries a feed still has, and forget the others once their items have expired."""
     db.execute("UPDATE feed_entry SET listed = 0 WHERE feed = ?", (feed,))
     db.executemany(
-        "UPDATE feed_entry SET listed = 1 WHERE feed = ? AND guid = ?", [(feed, one) for one in listed]
+        "UPDATE feed_entry SET listed = 1 WHERE feed = ? AND guid = ?", [(feed, guid) for guid in guids]
     )
     db.execute("DELETE FROM feed_entry WHERE feed = ? AND NOT listed AND expires <= ?", (feed, now))
 
@@ -254,12 +260,12 @@ def entry_counts(db: sqlite3.Connection) -> dict[int, tuple[int, int]]:
         f"SELECT feed, count(*), sum({_IS_UNREAD}) FROM feed_entry AS record"  # noqa: S608
         " WHERE EXISTS (SELECT 1 FROM item_state WHERE item = record.item AND live) GROUP BY feed"
     )
-    return {feed: (held, unread) for feed, held, unread in rows}
+    return {feed: (total, unread) for feed, total, unread in rows}
 
 
 def entry_rows(db: sqlite3.Connection, feed: int | None, *, now: int) -> list[tuple[int, Cid, bool]]:
     """List the entries of one feed or all, newest first: the row, the item, and whether it is unread."""
-    clause, values = filter_clauses(Filter(now=now, once=True))
+    clause, values = filter_clauses(ItemFilter(now=now, one_per_item=True))
     return db.execute(
         f"SELECT record.rowid, record.item, {_IS_UNREAD} FROM"  # noqa: S608
         " (SELECT DISTINCT item FROM feed_entry WHERE coalesce(feed = ?, 1)) AS entry"
@@ -284,26 +290,31 @@ def feed_title(db: sqlite3.Connection, record: Record) -> str | None:
     if record.audience != "private" or not record.is_item:
         return None
     row = feed_of(db, record.item_id)
-    expiring = "SELECT 1 FROM record WHERE item = ? AND expires NOT NULL"
-    is_entry = row or (record.kind == "bookmark" and db.execute(expiring, (record.item_id,)).fetchone())
+    expiring_query = "SELECT 1 FROM record WHERE item = ? AND expires NOT NULL"
+    is_entry = row or (record.kind == "bookmark" and db.execute(expiring_query, (record.item_id,)).fetchone())
     return (row[1] if row else "") or body_of(record).feed or ("a feed" if is_entry else None)
 
 
-def is_feed_news(db: sqlite3.Connection, item: Cid, *, later: bool) -> bool:
+def is_feed_news(db: sqlite3.Connection, item: Cid, *, is_later_version: bool) -> bool:
     """Tell whether an item is a new feed entry. A later version counts only if it replaces an unseen one."""
     if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
         return False
     if db.execute(_IS_ARCHIVED, (item,)).fetchone():
         return False
-    unseen = "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"
-    return not later or db.execute(unseen, (item,)).fetchone() is not None
+    unseen_query = (
+        "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"
+    )
+    return not is_later_version or db.execute(unseen_query, (item,)).fetchone() is not None
 
 
 def put_enclosures(db: sqlite3.Connection, item: Cid, enclosures: Sequence[StoredEnclosure]) -> None:
     db.execute("DELETE FROM enclosure WHERE item = ?", (item,))
     db.executemany(
         "INSERT INTO enclosure (item, position, url, type, size) VALUES (?, ?, ?, ?, ?)",
-        [(item, at, one.url, one.media_type, one.size) for at, one in enumerate(enclosures)],
+        [
+            (item, position, enclosure.url, enclosure.media_type, enclosure.size)
+            for position, enclosure in enumerate(enclosures)
+        ],
     )
 
 
@@ -313,12 +324,12 @@ def enclosures_of(db: sqlite3.Connection, item: Cid) -> list[StoredEnclosure]:
 
 
 def put_transcript_addresses(
-    db: sqlite3.Connection, feed: int, stated: Mapping[bytes, Sequence[str]]
+    db: sqlite3.Connection, feed: int, urls_by_guid: Mapping[bytes, Sequence[str]]
 ) -> None:
     """Note the addresses of the transcripts of a feed's entries, which are named by their keys."""
     db.executemany(
         "REPLACE INTO feed_transcript SELECT item, ? FROM feed_entry WHERE feed = ? AND guid = ?",
-        [(json.dumps(urls), feed, guid) for guid, urls in stated.items() if urls],
+        [(json.dumps(urls), feed, guid) for guid, urls in urls_by_guid.items() if urls],
     )
 
 
@@ -327,24 +338,24 @@ def transcript_addresses(db: sqlite3.Connection, item: Cid) -> list[str]:
     return [] if row is None else list(json.loads(row[0]))
 
 
-def forget_lost_enclosures(db: sqlite3.Connection) -> None:
+def forget_orphaned_entry_data(db: sqlite3.Connection) -> None:
     """Forget the enclosures, transcripts and twins that are no longer here."""
     db.execute("DELETE FROM feed_twin WHERE NOT EXISTS (SELECT 1 FROM record WHERE item = twin)")
     for table in ("enclosure", "feed_transcript"):
-        db.execute(f"DELETE FROM {table} AS own WHERE {_IS_LOST}")  # noqa: S608
+        db.execute(f"DELETE FROM {table} AS own WHERE {_IS_ITEM_MISSING}")  # noqa: S608
 
 
-def _feed(row: Any) -> StoredFeed:
+def _feed_from_row(row: Any) -> StoredFeed:
     number, url, title, site, tags, *rest = row
     return StoredFeed(number, url, title, site, tuple(json.loads(tags)), *rest)
 
 
-def _values(feed: StoredFeed) -> tuple[object, ...]:
-    values = [getattr(feed, name) for name in _FEED.split(", ")[1:]]
+def _feed_values(feed: StoredFeed) -> tuple[object, ...]:
+    values = [getattr(feed, name) for name in _FEED_COLUMNS.split(", ")[1:]]
     values[3] = json.dumps(feed.tags, ensure_ascii=False)
     return tuple(values)
 
 
-def _entry(row: Any) -> StoredEntry:
+def _entry_from_row(row: Any) -> StoredEntry:
     feed, guid, address, digest, item, record, written, expires, listed = row
     return StoredEntry(feed, guid, address, digest, Cid(item), Cid(record), written, expires, bool(listed))

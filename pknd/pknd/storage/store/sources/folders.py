@@ -16,16 +16,17 @@ from pknd.storage.store.settings import FOLDER_PAGES
 class FollowedFolder:
     """A followed folder.
 
-    `audience` is the user's choice, and `usual` the default for files. Files are published after `rest`
-    seconds without a change. `is_mount` marks a mount point. With `pages` new notes become pages.
+    `audience` is the user's choice, and `default_audience` the default for files. Files are published after
+    `quiet_seconds`
+    seconds without a change. `is_mount` marks a mount point. With `as_pages` new notes become pages.
     """
 
     path: Path
     audience: str | None
-    usual: str
-    rest: float
+    default_audience: str
+    quiet_seconds: float
     is_mount: bool = False
-    pages: bool = False
+    as_pages: bool = False
 
 
 def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
@@ -35,12 +36,12 @@ def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
         FollowedFolder(
             Path(os.fsdecode(path)),
             audience,
-            usual,
-            rest,
+            default_audience,
+            quiet_seconds,
             bool(mount),
             FOLDER_PAGES.of(number).exists(db),
         )
-        for number, path, audience, usual, rest, mount in rows
+        for number, path, audience, default_audience, quiet_seconds, mount in rows
     ]
 
 
@@ -49,16 +50,22 @@ def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterab
     unfollow_folder(db, folder.path)
     db.execute(
         "INSERT INTO followed_folder (path, audience, usual, rest, mount) VALUES (?, ?, ?, ?, ?)",
-        (os.fsencode(folder.path), folder.audience, folder.usual, folder.rest, folder.is_mount),
+        (
+            os.fsencode(folder.path),
+            folder.audience,
+            folder.default_audience,
+            folder.quiet_seconds,
+            folder.is_mount,
+        ),
     )
-    if folder.pages and (number := _number(db, folder.path)) is not None:
+    if folder.as_pages and (number := _folder_number(db, folder.path)) is not None:
         FOLDER_PAGES.of(number).put(db, b"")
-    note_stamps(db, folder.path, stamps)
+    add_stamps(db, folder.path, stamps)
 
 
 def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
     """Forget a folder; its items stay."""
-    number = _number(db, path)
+    number = _folder_number(db, path)
     if number is not None:
         db.execute("DELETE FROM followed_file WHERE folder = ?", (number,))
         FOLDER_PAGES.of(number).remove(db)
@@ -67,13 +74,13 @@ def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
 
 def known_stamps(db: sqlite3.Connection, path: Path) -> set[bytes]:
     """Return the known states of a folder's files."""
-    rows = db.execute("SELECT stamp FROM followed_file WHERE folder = ?", (_number(db, path),))
+    rows = db.execute("SELECT stamp FROM followed_file WHERE folder = ?", (_folder_number(db, path),))
     return {stamp for (stamp,) in rows}
 
 
-def note_stamps(db: sqlite3.Connection, path: Path, stamps: Iterable[bytes]) -> None:
+def add_stamps(db: sqlite3.Connection, path: Path, stamps: Iterable[bytes]) -> None:
     """Note states of files; nothing if the folder is no longer followed."""
-    number = _number(db, path)
+    number = _folder_number(db, path)
     if number is not None:
         rows = [(number, stamp) for stamp in stamps]
         insert_rows(db, "INSERT OR IGNORE INTO followed_file (folder, stamp)", 2, rows)
@@ -81,12 +88,12 @@ def note_stamps(db: sqlite3.Connection, path: Path, stamps: Iterable[bytes]) -> 
 
 def forget_stamps(db: sqlite3.Connection, path: Path, stamps: Collection[bytes]) -> None:
     """Forget states that no file has any more."""
-    number = _number(db, path)
+    number = _folder_number(db, path)
     db.executemany(
         "DELETE FROM followed_file WHERE folder = ? AND stamp = ?", [(number, stamp) for stamp in stamps]
     )
 
 
-def _number(db: sqlite3.Connection, path: Path) -> int | None:
+def _folder_number(db: sqlite3.Connection, path: Path) -> int | None:
     row = db.execute("SELECT number FROM followed_folder WHERE path = ?", (os.fsencode(path),)).fetchone()
     return None if row is None else int(row[0])

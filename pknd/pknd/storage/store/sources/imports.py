@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
 
-KEPT = 10
+MAX_REMEMBERED_IMPORTS = 10
 """Imports whose items are remembered."""
 
 
@@ -38,30 +38,30 @@ def last_import(db: sqlite3.Connection) -> LastImport | None:
         " AND EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)",
         (row[0],),
     )
-    return LastImport(row[1], _paths(row[2]), tuple(Cid(item) for (item,) in items))
+    return LastImport(row[1], _decode_paths(row[2]), tuple(Cid(item) for (item,) in items))
 
 
 def begin_import(db: sqlite3.Connection, began: int, paths: Iterable[Path]) -> int:
     """Note an import, forget the oldest, and return the new number."""
     number = db.execute(
-        "INSERT INTO import_run (began, paths) VALUES (?, ?)", (began, _listed(paths))
+        "INSERT INTO import_run (began, paths) VALUES (?, ?)", (began, _encode_paths(paths))
     ).lastrowid
     if number is None:
         raise RuntimeError("the import has no number")
-    db.execute("DELETE FROM import_run WHERE number <= ?", (number - KEPT,))
+    db.execute("DELETE FROM import_run WHERE number <= ?", (number - MAX_REMEMBERED_IMPORTS,))
     return number
 
 
-def note_imported(db: sqlite3.Connection, number: int, items: Sequence[Cid]) -> None:
+def add_imported_items(db: sqlite3.Connection, number: int, items: Sequence[Cid]) -> None:
     """Note new items of an import, in the transaction that stores them."""
     insert_rows(db, "INSERT OR IGNORE INTO import_item (run, item)", 2, [(number, item) for item in items])
 
 
-def imported_together(db: sqlite3.Connection, one: Cid, other: Cid) -> bool:
+def were_imported_together(db: sqlite3.Connection, first: Cid, second: Cid) -> bool:
     """Tell whether one of the last imports brought in both items."""
-    has = "EXISTS (SELECT 1 FROM import_item WHERE run = number AND item = ?)"
-    query = f"SELECT 1 FROM import_run WHERE {has} AND {has}"  # noqa: S608
-    return db.execute(query, (one, other)).fetchone() is not None
+    has_item = "EXISTS (SELECT 1 FROM import_item WHERE run = number AND item = ?)"
+    query = f"SELECT 1 FROM import_run WHERE {has_item} AND {has_item}"  # noqa: S608
+    return db.execute(query, (first, second)).fetchone() is not None
 
 
 def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) -> None:
@@ -74,28 +74,30 @@ def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) 
         " AND EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)) FROM import_run",
         (item,),
     ).fetchall()
-    for number, listed, has_items in runs:
-        kept = [path for path in _paths(listed) if has_items and path not in files]
-        if _listed(kept) != listed:
+    for number, encoded_paths, has_items in runs:
+        remaining_paths = [path for path in _decode_paths(encoded_paths) if has_items and path not in files]
+        if _encode_paths(remaining_paths) != encoded_paths:
             # The row stays, since the import may be in progress.
-            db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (_listed(kept), number))
+            db.execute(
+                "UPDATE import_run SET paths = ? WHERE number = ?", (_encode_paths(remaining_paths), number)
+            )
 
 
-def roots_of(db: sqlite3.Connection, path: Path) -> list[Path]:
+def import_roots_of(db: sqlite3.Connection, path: Path) -> list[Path]:
     """List the recently imported folders that contain a file."""
-    return [one for one in import_roots(db) if one != path and path.is_relative_to(one)]
+    return [root for root in import_roots(db) if root != path and path.is_relative_to(root)]
 
 
 def import_roots(db: sqlite3.Connection) -> list[Path]:
     """List the arguments of recent imports."""
-    found = [one for (paths,) in db.execute("SELECT paths FROM import_run") for one in _paths(paths)]
-    return list(dict.fromkeys(found))
+    roots = [root for (paths,) in db.execute("SELECT paths FROM import_run") for root in _decode_paths(paths)]
+    return list(dict.fromkeys(roots))
 
 
-def _listed(paths: Iterable[Path]) -> str:
+def _encode_paths(paths: Iterable[Path]) -> str:
     # JSON has no bytes, and a path need not be UTF-8.
     return json.dumps([os.fsencode(path).decode("latin-1") for path in paths])
 
 
-def _paths(listed: str) -> tuple[Path, ...]:
-    return tuple(Path(os.fsdecode(path.encode("latin-1"))) for path in json.loads(listed))
+def _decode_paths(encoded_paths: str) -> tuple[Path, ...]:
+    return tuple(Path(os.fsdecode(path.encode("latin-1"))) for path in json.loads(encoded_paths))

@@ -14,9 +14,9 @@ from pknd.storage.store.rows import select_in
 
 MAX_ROWS = 300_000
 """Rows of a home. The oldest go first, and a scan adds those again whose files are still there."""
-MAX_CONTENTS = 10
+MAX_CONTENTS_PER_PATH = 10
 """Contents of one path, so that a growing log file pushes out no other file."""
-MARK_BYTES = 12
+HASH_BYTES = 12
 
 
 class Reason(StrEnum):
@@ -33,7 +33,7 @@ class Extent(StrEnum):
     TREE = "tree"  # It is remembered as a whole.
 
 
-class Kept(NamedTuple):
+class KeptBackFile(NamedTuple):
     """One content of a file that was kept back, or a folder."""
 
     place: bytes
@@ -48,42 +48,48 @@ class Kept(NamedTuple):
     written: int  # When the file got this content, in ns.
 
 
-_COLUMNS = ", ".join(Kept._fields)
+_COLUMNS = ", ".join(KeptBackFile._fields)
 
 
-def place_of(path: Path | str) -> bytes:
-    return blake2b(os.fsencode(path), digest_size=MARK_BYTES, person=b"kept").digest()
+def hash_path(path: Path | str) -> bytes:
+    return blake2b(os.fsencode(path), digest_size=HASH_BYTES, person=b"kept").digest()
 
 
-def has_kept(db: sqlite3.Connection) -> bool:
+def has_kept_back_files(db: sqlite3.Connection) -> bool:
     return db.execute("SELECT 1 FROM kept_back LIMIT 1").fetchone() is not None
 
 
-def kept_like(db: sqlite3.Connection, place: bytes, identity: bytes | None, *contents: bytes) -> list[Kept]:
+def find_kept_back(
+    db: sqlite3.Connection, path_hash: bytes, identity: bytes | None, *contents: bytes
+) -> list[KeptBackFile]:
     """List the rows with this path, this identity or one of these contents."""
-    found = _rows(db, "place = ? AND holds_place", place) + _rows(db, "identity = ?", identity)
+    matches = _select_rows(db, "place = ? AND holds_place", path_hash) + _select_rows(
+        db, "identity = ?", identity
+    )
     for content in set(contents) - {b""}:
-        found += _rows(db, "content = ? AND content <> x''", content)
-    return found
+        matches += _select_rows(db, "content = ? AND content <> x''", content)
+    return matches
 
 
-def kept_trees(db: sqlite3.Connection) -> list[Kept]:
-    return _rows(db, "extent = 'tree'")
+def kept_back_trees(db: sqlite3.Connection) -> list[KeptBackFile]:
+    return _select_rows(db, "extent = 'tree'")
 
 
-def known_states(db: sqlite3.Connection, places: Sequence[bytes]) -> set[object]:
-    return {state for (state,) in select_in(db, "SELECT state FROM kept_back WHERE place IN", places)}
+def known_file_states(db: sqlite3.Connection, path_hashes: Sequence[bytes]) -> set[object]:
+    return {state for (state,) in select_in(db, "SELECT state FROM kept_back WHERE place IN", path_hashes)}
 
 
-def remember(db: sqlite3.Connection, rows: Collection[Kept], now: int) -> None:
+def remember_kept_back(db: sqlite3.Connection, rows: Collection[KeptBackFile], now: int) -> None:
     if not rows:
         return
-    known = select_in(db, "SELECT DISTINCT place FROM kept_back WHERE place IN", [row.place for row in rows])
-    changed = [(place, MAX_CONTENTS) for (place,) in known]
+    known_paths = select_in(
+        db, "SELECT DISTINCT place FROM kept_back WHERE place IN", [row.place for row in rows]
+    )
+    paths_to_trim = [(path_hash, MAX_CONTENTS_PER_PATH) for (path_hash,) in known_paths]
     # A renamed file takes its identity along.
     db.executemany(
         "UPDATE kept_back SET identity = NULL, state = NULL WHERE identity = ? AND place <> ?",
-        [(row.identity, row.place) for row in rows] if has_kept(db) else [],
+        [(row.identity, row.place) for row in rows] if has_kept_back_files(db) else [],
     )
     db.executemany(
         f"INSERT INTO kept_back ({_COLUMNS}, seen) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"  # noqa: S608
@@ -96,20 +102,20 @@ def remember(db: sqlite3.Connection, rows: Collection[Kept], now: int) -> None:
     db.executemany(
         "DELETE FROM kept_back WHERE place = ?1 AND content NOT IN"
         " (SELECT content FROM kept_back WHERE place = ?1 ORDER BY seen DESC, written DESC LIMIT ?2)",
-        changed,
+        paths_to_trim,
     )
-    if (spare := db.execute("SELECT count(*) FROM kept_back").fetchone()[0] - MAX_ROWS) > 0:
+    if (surplus := db.execute("SELECT count(*) FROM kept_back").fetchone()[0] - MAX_ROWS) > 0:
         # Files that were never read are the least likely to be somebody's notes.
         db.execute(
             "DELETE FROM kept_back WHERE (place, content) IN (SELECT place, content FROM kept_back"
             " ORDER BY extent <> 'file' OR content <> x'', seen LIMIT ?)",
-            (spare,),
+            (surplus,),
         )
 
 
-def release(
+def release_kept_back(
     db: sqlite3.Connection,
-    place: bytes,
+    path_hash: bytes,
     audience: str,
     identity: bytes | None = None,
     contents: Iterable[bytes] = (),
@@ -119,12 +125,12 @@ def release(
     Its other contents stay known, since a checkout may bring them back. If its `identity` is given, an
     earlier file of this path stays known too.
     """
-    lasts = "reason = 'narrower' AND audience = :audience"
-    values = {"place": place, "audience": audience, "identity": identity}
-    own = "place = :place" if identity is None else "identity = :identity"
-    db.execute(f"UPDATE kept_back SET identity = NULL WHERE {own} AND NOT ({lasts})", values)  # noqa: S608
-    db.execute("UPDATE kept_back SET state = NULL, holds_place = 0 WHERE place = ?", (place,))
-    db.execute("DELETE FROM kept_back WHERE place = ? AND content = x'' AND identity IS NULL", (place,))
+    still_applies = "reason = 'narrower' AND audience = :audience"
+    values = {"place": path_hash, "audience": audience, "identity": identity}
+    is_this_file = "place = :place" if identity is None else "identity = :identity"
+    db.execute(f"UPDATE kept_back SET identity = NULL WHERE {is_this_file} AND NOT ({still_applies})", values)  # noqa: S608
+    db.execute("UPDATE kept_back SET state = NULL, holds_place = 0 WHERE place = ?", (path_hash,))
+    db.execute("DELETE FROM kept_back WHERE place = ? AND content = x'' AND identity IS NULL", (path_hash,))
     for content in contents:
         db.execute(
             "DELETE FROM kept_back WHERE content = ? AND content <> x'' AND NOT holds_place", (content,)
@@ -136,24 +142,26 @@ def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes,
 
     A version that only repeats its file's last digest did not read the file, and so is no yes.
     """
-    for path, digest, audience in files if has_kept(db) else ():
-        place = place_of(path)
-        if db.execute("SELECT 1 FROM kept_back WHERE place = ?", (place,)).fetchone() is None:
+    for path, digest, audience in files if has_kept_back_files(db) else ():
+        path_hash = hash_path(path)
+        if db.execute("SELECT 1 FROM kept_back WHERE place = ?", (path_hash,)).fetchone() is None:
             continue
-        repeated = "SELECT 1 FROM source WHERE path = ? AND digest = ?"
-        if db.execute(repeated, (os.fsencode(path), digest)).fetchone() is None:
-            release(db, place, audience)
+        same_digest_query = "SELECT 1 FROM source WHERE path = ? AND digest = ?"
+        if db.execute(same_digest_query, (os.fsencode(path), digest)).fetchone() is None:
+            release_kept_back(db, path_hash, audience)
 
 
-def copy_kept(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
     """Let another database know what was kept back, if both have the table."""
-    table = "SELECT 1 FROM sqlite_master WHERE name = 'kept_back'"
-    if source.execute(table).fetchone() and target.execute(table).fetchone():
+    table_query = "SELECT 1 FROM sqlite_master WHERE name = 'kept_back'"
+    if source.execute(table_query).fetchone() and target.execute(table_query).fetchone():
         target.executemany(
             "INSERT OR REPLACE INTO kept_back VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             source.execute("SELECT * FROM kept_back"),
         )
 
 
-def _rows(db: sqlite3.Connection, where: str, *values: bytes | None) -> list[Kept]:
-    return [Kept(*row) for row in db.execute(f"SELECT {_COLUMNS} FROM kept_back WHERE {where}", values)]  # noqa: S608
+def _select_rows(db: sqlite3.Connection, where: str, *values: bytes | None) -> list[KeptBackFile]:
+    return [
+        KeptBackFile(*row) for row in db.execute(f"SELECT {_COLUMNS} FROM kept_back WHERE {where}", values)
+    ]  # noqa: S608

@@ -9,12 +9,12 @@ from pkn_protocol.values import value_class
 
 @value_class
 class StoredServedFeed:
-    """A served feed. `choice` is its JSON filter, and `made` is in ms."""
+    """A served feed. `filter_json` is its JSON filter, and `created_at` is in ms."""
 
     number: int
     secret: str
-    choice: str
-    made: int
+    filter_json: str
+    created_at: int
 
 
 _COLUMNS = "number, secret, choice, made"
@@ -25,18 +25,18 @@ def served_feeds(db: sqlite3.Connection) -> list[StoredServedFeed]:
     return [StoredServedFeed(*row) for row in rows]
 
 
-def served_feed_with(db: sqlite3.Connection, secret: str) -> StoredServedFeed | None:
+def served_feed_by_secret(db: sqlite3.Connection, secret: str) -> StoredServedFeed | None:
     row = db.execute(f"SELECT {_COLUMNS} FROM served_feed WHERE secret = ?", (secret,)).fetchone()  # noqa: S608
     return None if row is None else StoredServedFeed(*row)
 
 
-def serve_feed(db: sqlite3.Connection, secret: str, choice: str, *, now: int) -> StoredServedFeed:
+def serve_feed(db: sqlite3.Connection, secret: str, filter_json: str, *, now: int) -> StoredServedFeed:
     """Serve a feed under an address with a secret; the same choice keeps its address."""
-    row = db.execute(f"SELECT {_COLUMNS} FROM served_feed WHERE choice = ?", (choice,)).fetchone()  # noqa: S608
+    row = db.execute(f"SELECT {_COLUMNS} FROM served_feed WHERE choice = ?", (filter_json,)).fetchone()  # noqa: S608
     if row is None:
         row = db.execute(
             f"INSERT INTO served_feed (secret, choice, made) VALUES (?, ?, ?) RETURNING {_COLUMNS}",  # noqa: S608
-            (secret, choice, now),
+            (secret, filter_json, now),
         ).fetchone()
     return StoredServedFeed(*row)
 

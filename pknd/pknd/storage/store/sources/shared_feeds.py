@@ -12,11 +12,11 @@ from dataclasses import replace
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.model import Record
-from pknd.storage.store.news.arrivals import note_arrivals
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.news.arrivals import queue_arrivals
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.feeds import (
-    IS_TOUCHED,
+    IS_TOUCHED_BY_USER,
     StoredEnclosure,
     StoredEntry,
     StoredFeed,
@@ -34,12 +34,12 @@ def follow_feed(db: sqlite3.Connection, feed: StoredFeed) -> StoredFeed:
     query = "SELECT rowid, block FROM record WHERE feed_url IN (?, ?) ORDER BY time"
     rows = db.execute(query, (feed.first_url, feed.url)).fetchall()
     for _, block in rows:
-        take_entry(db, decoded(block))
-    note_arrivals(db, [row for row, _ in rows])
+        adopt_feed_entry(db, decode_stored(block))
+    queue_arrivals(db, [row for row, _ in rows])
     return feed
 
 
-def take_entry(db: sqlite3.Connection, record: Record) -> None:
+def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
     """File a received version under its feed, if it is an entry."""
     if (record.kind, record.audience) != ("bookmark", "private") or record.author != OWNER.get(db):
         return
@@ -56,41 +56,43 @@ def take_entry(db: sqlite3.Connection, record: Record) -> None:
                 (item, digest_of(url or ""), url, title, record.dated, record.by),
             )
         return
-    put_enclosures(db, item, [StoredEnclosure(*one) for one in mark.enclosures])
+    put_enclosures(db, item, [StoredEnclosure(*enclosure) for enclosure in mark.enclosures])
     if not (
         feed := db.execute("SELECT number FROM feed WHERE ? IN (first_url, url)", (mark.feed,)).fetchone()
     ):
         return
-    known = db.execute(
+    existing_row = db.execute(
         "SELECT item FROM feed_entry WHERE item = ?1 OR (address = ?2 AND feed <> ?3)"
         " OR (feed = ?3 AND (digest = ?4 OR guid = ?5 AND address IS ?2)) ORDER BY item <> ?1",
         (item, mark.address, feed[0], mark.digest, mark.guid),
     ).fetchone()
-    if known is None:
+    if existing_row is None:
         # Some feeds give one id to all entries.
-        taken = db.execute("SELECT 1 FROM feed_entry WHERE feed = ? AND guid = ?", (feed[0], mark.guid))
-        names = (mark.digest if taken.fetchone() else mark.guid, mark.address, mark.digest)
-        put_entries(db, [StoredEntry(feed[0], *names, item, record.id, record.time, record.expires)])
-    elif known[0] == item:
+        same_guid_rows = db.execute(
+            "SELECT 1 FROM feed_entry WHERE feed = ? AND guid = ?", (feed[0], mark.guid)
+        )
+        digests = (mark.digest if same_guid_rows.fetchone() else mark.guid, mark.address, mark.digest)
+        put_entries(db, [StoredEntry(feed[0], *digests, item, record.id, record.time, record.expires)])
+    elif existing_row[0] == item:
         db.execute(
             "UPDATE feed_entry SET written = ?1, digest = ?, record = ?, expires = ?"
             " WHERE item = ? AND written < ?1",
             (record.time, mark.digest, record.id, record.expires, item),
         )
     else:
-        db.execute("INSERT OR IGNORE INTO feed_twin VALUES (?, ?)", (item, known[0]))
+        db.execute("INSERT OR IGNORE INTO feed_twin VALUES (?, ?)", (item, existing_row[0]))
 
 
-def touched_twins(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
-    query = f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED.format('twin')}"  # noqa: S608
+def touched_duplicates(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
+    query = f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED_BY_USER.format('twin')}"  # noqa: S608
     return db.execute(query).fetchall()
 
 
-def prefer_touched_twins(db: sqlite3.Connection) -> None:
+def prefer_touched_duplicates(db: sqlite3.Connection) -> None:
     """Let the item that the user has worked on stand for its entry. If she has worked on both, both show."""
-    for pair in touched_twins(db):
+    for pair in touched_duplicates(db):
         db.execute("DELETE FROM feed_twin WHERE twin = ?", pair[:1])
-        if not db.execute(f"SELECT {IS_TOUCHED.format('?')}", pair[1:]).fetchone()[0]:
+        if not db.execute(f"SELECT {IS_TOUCHED_BY_USER.format('?')}", pair[1:]).fetchone()[0]:
             db.execute("REPLACE INTO feed_twin VALUES (?2, ?1)", pair)
             db.execute("DELETE FROM news WHERE about = ?", pair[1:])
             db.execute("UPDATE feed_entry SET item = ?1, record = ?1 WHERE item = ?2", pair)
@@ -105,5 +107,8 @@ def has_unshared_feeds(db: sqlite3.Connection, me: bytes, device: bytes) -> bool
         (me, device),
     )
     settings = dict(db.execute("SELECT key, block FROM own_setting WHERE key GLOB 'feed/*'"))
-    shares = any(decoded(block).by == device for block in settings.values())
-    return any(f"feed/{digest_of(url).hex()}" not in settings if url else not shares for (url,) in set(rows))
+    shares_feed_settings = any(decode_stored(block).by == device for block in settings.values())
+    return any(
+        f"feed/{digest_of(url).hex()}" not in settings if url else not shares_feed_settings
+        for (url,) in set(rows)
+    )

@@ -12,12 +12,12 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.states import OF_ITEM
+from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.states import STATE_OF_ITEM
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import DOUBTED_SOURCE, RETRACTED_SOURCE, Setting
+from pknd.storage.store.sources.former_items import forget_former_item, remember_former_items
 from pknd.storage.store.sources.imports import forget_imported
-from pknd.storage.store.sources.left_items import forget_left, note_left
 from pknd.storage.store.sources.standalone import forget_standalone
 
 # Prefix of the settings that mark retracted files. They hold hashes, since path and text must be erased.
@@ -57,42 +57,42 @@ class Source:
 
 
 def source_at(db: sqlite3.Connection, path: Path) -> Source | None:
-    found = _sources(db, "path = ?", os.fsencode(path))
-    return found[0] if found else None
+    sources = _select_sources(db, "path = ?", os.fsencode(path))
+    return sources[0] if sources else None
 
 
-def sources_with(db: sqlite3.Connection, digest: bytes) -> list[Source]:
-    return _sources(db, "digest = ?", digest)
+def sources_with_digest(db: sqlite3.Connection, digest: bytes) -> list[Source]:
+    return _select_sources(db, "digest = ?", digest)
 
 
 def sources_with_content(db: sqlite3.Connection, content: bytes) -> list[Source]:
-    return _sources(db, "content = ?", content)
+    return _select_sources(db, "content = ?", content)
 
 
-def came_of_file(db: sqlite3.Connection, item: Cid, record: Cid) -> bool:
+def is_published_from_file(db: sqlite3.Connection, item: Cid, record: Cid) -> bool:
     """Tell whether a version was published from a file."""
-    found = db.execute("SELECT 1 FROM source WHERE item = ? AND record = ? LIMIT 1", (item, record))
-    return found.fetchone() is not None
+    cursor = db.execute("SELECT 1 FROM source WHERE item = ? AND record = ? LIMIT 1", (item, record))
+    return cursor.fetchone() is not None
 
 
-def unknown_sources(db: sqlite3.Connection, *, most: int) -> list[Source]:
+def sources_without_content_hash(db: sqlite3.Connection, *, limit: int) -> list[Source]:
     """List sources without a content digest."""
-    return _sources(db, f"content IS NULL LIMIT {int(most)}")
+    return _select_sources(db, f"content IS NULL LIMIT {int(limit)}")
 
 
 def audience_of_source(db: sqlite3.Connection, source: Source) -> str | None:
     """Return a file's audience, or None if its item is not held."""
-    row = db.execute(f"SELECT coalesce(audience, 'public') FROM {OF_ITEM}", (source.item,)).fetchone()  # noqa: S608
+    row = db.execute(f"SELECT coalesce(audience, 'public') FROM {STATE_OF_ITEM}", (source.item,)).fetchone()  # noqa: S608
     return None if row is None else str(row[0])
 
 
-def shown_by(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
+def imported_items_linking_to(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
     """List (item, audience) of the items from files that link to an item."""
     return [
         (Cid(other), audience)
         for other, audience in db.execute(
             "SELECT record.item, coalesce(record.audience, 'public') FROM record NOT INDEXED"  # noqa: S608
-            f" WHERE {LINKING} AND record.head"
+            f" WHERE {LINKS_TO_ITEM} AND record.head"
             " AND EXISTS (SELECT 1 FROM source WHERE source.item = record.item)",
             (item,),
         )
@@ -105,20 +105,20 @@ def path_of(db: sqlite3.Connection, item: Cid) -> Path | None:
     return None if row is None else Path(os.fsdecode(row[0]))
 
 
-def places_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
+def source_paths_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
     """Return the paths of `sources_below`."""
-    found = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _range_below(folder))
-    return {path for (path,) in found}
+    rows = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _range_below(folder))
+    return {path for (path,) in rows}
 
 
 def sources_below(db: sqlite3.Connection, folder: Path) -> list[Source]:
     """List the sources below a folder, including deleted files."""
-    return _sources(db, "path >= ? AND path < ?", *_range_below(folder))
+    return _select_sources(db, "path >= ? AND path < ?", *_range_below(folder))
 
 
 def all_sources(db: sqlite3.Connection) -> list[Source]:
     """List all sources in descending path order."""
-    return _sources(db, "1 ORDER BY path DESC")
+    return _select_sources(db, "1 ORDER BY path DESC")
 
 
 def _range_below(folder: Path) -> tuple[bytes, bytes]:
@@ -141,32 +141,32 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     """Store sources, and clear the marks of their earlier retraction."""
     if was_any_retracted(db):
         for source in sources:
-            for mark in _marks(source.file):
+            for mark in _mark_settings(source.file):
                 mark.remove(db)
-    note_left(db, [(one.path, one.item) for one in sources])
+    remember_former_items(db, [(source.path, source.item) for source in sources])
     insert_rows(
         db,
         f"INSERT OR REPLACE INTO source ({_COLUMNS})",
         6,
         [
             (
-                os.fsencode(one.path),
-                one.digest,
-                one.item,
-                one.record,
-                one.file.content,
-                _names_text(one.file.names),
+                os.fsencode(source.path),
+                source.digest,
+                source.item,
+                source.record,
+                source.file.content,
+                _encode_names(source.file.names),
             )
-            for one in sources
+            for source in sources
         ],
     )
 
 
-def describe_sources(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
+def update_source_details(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
     """Update the files' digests and names."""
     db.executemany(
         "UPDATE source SET digest = ?, content = ?, names = ? WHERE path = ?",
-        [(one.digest, one.content, _names_text(one.names), os.fsencode(one.path)) for one in files],
+        [(file.digest, file.content, _encode_names(file.names), os.fsencode(file.path)) for file in files],
     )
 
 
@@ -182,63 +182,63 @@ def relocate_sources(db: sqlite3.Connection, moved: Sequence[tuple[Source, Path]
 
 def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
     """Replace a retracted item's sources with marks that keep its files out of imports."""
-    found = _sources(db, "item = ?", item)
-    for one in found:
-        marks = _marks(one.file)
+    sources = _select_sources(db, "item = ?", item)
+    for source in sources:
+        marks = _mark_settings(source.file)
         for mark in (*marks, marks[0].of(item)):
             mark.put(db, b"")
     db.execute("DELETE FROM source WHERE item = ?", (item,))
-    forget_left(db, item)
+    forget_former_item(db, item)
     forget_standalone(db, item)
-    forget_imported(db, item, {one.path for one in found})
+    forget_imported(db, item, {source.path for source in sources})
 
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a retracted item had this path or content."""
-    return any(mark.exists(db) for mark in _marks(file))
+    return any(mark.exists(db) for mark in _mark_settings(file))
 
 
-def note_doubted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
+def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
     """Mark files that may have been retracted, so that an edit or a new name does not end the doubt."""
     for file in files:
-        for mark in _marks(file, DOUBTED_SOURCE):
+        for mark in _mark_settings(file, DOUBTED_SOURCE):
             mark.put(db, b"")
 
 
-def was_doubted(db: sqlite3.Connection, file: SourceFile) -> bool:
-    """Tell whether `note_doubted` has marked this path or content."""
-    return any(mark.exists(db) for mark in _marks(file, DOUBTED_SOURCE))
+def is_maybe_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
+    """Tell whether `mark_maybe_retracted` has marked this path or content."""
+    return any(mark.exists(db) for mark in _mark_settings(file, DOUBTED_SOURCE))
 
 
 def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
     """List the retracted items that had this path. Their digests are known only if the file is unchanged."""
-    of_path, of_digest = _marks(file)[:2]
-    if of_path.get(db) is None:
+    path_mark, digest_mark = _mark_settings(file)[:2]
+    if path_mark.get(db) is None:
         return []
-    then = SourceFile(file.path, b"", b"") if of_digest.get(db) is None else file
-    items = [Cid(bytes.fromhex(digits)) for digits in of_path.members(db) if digits]
-    return [Source(then, item, item) for item in items]
+    former_file = SourceFile(file.path, b"", b"") if digest_mark.get(db) is None else file
+    items = [Cid(bytes.fromhex(hex_key)) for hex_key in path_mark.members(db) if hex_key]
+    return [Source(former_file, item, item) for item in items]
 
 
-def note_retracted_text(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
+def save_retracted_fingerprint(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
     """Keep the fingerprint of a retracted file's text, until that file is published again."""
-    _marks(file)[0].put(db, fingerprint)
+    _mark_settings(file)[0].put(db, fingerprint)
 
 
-def retracted_texts(db: sqlite3.Connection) -> list[bytes]:
+def retracted_fingerprints(db: sqlite3.Connection) -> list[bytes]:
     """List the fingerprints of retracted files."""
     return [value for value in RETRACTED_SOURCE.members(db).values() if value]
 
 
-def copy_retracted(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+def copy_retraction_marks(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
     """Let another database know which files were retracted, or may have been."""
     for family in (RETRACTED_SOURCE, DOUBTED_SOURCE):
-        for digits, value in family.members(source).items():
-            family.of(digits).put(target, value)
+        for hex_key, value in family.members(source).items():
+            family.of(hex_key).put(target, value)
 
 
 def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
-    return _sources(db, "item = ?", item)
+    return _select_sources(db, "item = ?", item)
 
 
 def was_any_retracted(db: sqlite3.Connection) -> bool:
@@ -250,7 +250,7 @@ def has_sources(db: sqlite3.Connection) -> bool:
     return db.execute("SELECT 1 FROM source LIMIT 1").fetchone() is not None or was_any_retracted(db)
 
 
-def _sources(db: sqlite3.Connection, where: str, *values: bytes) -> list[Source]:
+def _select_sources(db: sqlite3.Connection, where: str, *values: bytes) -> list[Source]:
     return [
         Source(
             SourceFile(Path(os.fsdecode(path)), digest, content, tuple(json.loads(names)) if names else ()),
@@ -264,11 +264,11 @@ def _sources(db: sqlite3.Connection, where: str, *values: bytes) -> list[Source]
     ]
 
 
-def _names_text(names: Sequence[str]) -> str | None:
+def _encode_names(names: Sequence[str]) -> str | None:
     return json.dumps(names, ensure_ascii=False) if names else None
 
 
-def _marks(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> list[Setting[bytes]]:
+def _mark_settings(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> list[Setting[bytes]]:
     def mark(kind: bytes, data: bytes) -> Setting[bytes]:
         return family.of(blake2b(data, digest_size=_MARK_BYTES, person=kind).digest())
 

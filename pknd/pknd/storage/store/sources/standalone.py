@@ -8,7 +8,7 @@ from pkn_protocol.records.ids import Cid
 from pknd.storage.store.settings import STANDALONE_ITEM
 
 
-def note_standalone(db: sqlite3.Connection, item: Cid) -> None:
+def mark_standalone(db: sqlite3.Connection, item: Cid) -> None:
     STANDALONE_ITEM.of(item).put(db, True)
     db.execute("UPDATE file_use SET is_stale = 1 WHERE item = ?", (item,))
 

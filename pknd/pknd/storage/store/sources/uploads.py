@@ -5,11 +5,11 @@ from __future__ import annotations
 import sqlite3
 from pathlib import Path
 
-from pknd.storage.store.records.audience_changes import notice_of
-from pknd.storage.store.sources.source_files import places_below
+from pknd.storage.store.records.audience_changes import redirect_notice_of
+from pknd.storage.store.sources.source_files import source_paths_below
 
 
-def withdrawn_from(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]]:
+def withdrawn_items_outside(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]]:
     """Collect the names and titles of items outside of an audience that were taken from earlier readers."""
     rows = db.execute(
         "SELECT DISTINCT old, item_state.name, item_state.title FROM moved"
@@ -18,10 +18,10 @@ def withdrawn_from(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]
         (audience,),
     ).fetchall()
     # A notice stays behind only if no reader lost the item.
-    return {(name, title) for old, name, title in rows if notice_of(db, old) is None}
+    return {(name, title) for old_item, name, title in rows if redirect_notice_of(db, old_item) is None}
 
 
-def names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
+def file_names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
     """Collect the file names of an audience's items, or of all. Nothing else is left of an upload's paths."""
     rows = db.execute(
         "SELECT item_state.name FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
@@ -33,5 +33,5 @@ def names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
 
 def forget_uploaded(db: sqlite3.Connection, folder: Path) -> None:
     """Forget the files below a folder. Their items stay, also as those of the last import."""
-    db.executemany("DELETE FROM source WHERE path = ?", [(path,) for path in places_below(db, folder)])
+    db.executemany("DELETE FROM source WHERE path = ?", [(path,) for path in source_paths_below(db, folder)])
     db.execute("UPDATE import_run SET paths = '[]' WHERE instr(paths, ?)", (folder.name,))

@@ -15,11 +15,11 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.text.sketch import Sketch
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.storage.store.index.doubted_authors import is_doubted
-from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.lookup import decoded, versions
+from pknd.storage.store.records.hidden_comments import hidden_records
+from pknd.storage.store.records.lookup import decode_stored, stored_versions
 from pknd.storage.store.settings import OWNER
 
-_PLAIN_CHARS = 256 * 1024
+_MAX_INDEXED_CHARS = 256 * 1024
 """Limit on the searched text of a web page: some 40,000 words, indexed in tens of milliseconds."""
 
 
@@ -30,21 +30,23 @@ def saved_page(db: sqlite3.Connection, record: Record) -> SavedPage | None:
     if page := page_of_version(db, record):
         return page
     # A colleague, or a device that lacks the text, repeats only its sketch.
-    for held in versions(db, record.item_id):
-        is_alike = body_of(held.record).page_sketch == body_of(record).page_sketch
-        if is_alike and (page := page_of_version(db, held.record)):
+    for version in stored_versions(db, record.item_id):
+        has_same_sketch = body_of(version.record).page_sketch == body_of(record).page_sketch
+        if has_same_sketch and (page := page_of_version(db, version.record)):
             return page
     row = db.execute("SELECT text FROM web_page WHERE item = ?", (record.item_id,)).fetchone()
     return None if row is None else SavedPage(row[0])
 
 
 def page_of_version(db: sqlite3.Connection, record: Record) -> SavedPage | None:
-    return decode_saved_page(held.record.extra for held in hidden_records(db, record.item_id, record.id))
+    return decode_saved_page(
+        hidden_record.record.extra for hidden_record in hidden_records(db, record.item_id, record.id)
+    )
 
 
 @word_cache(maxsize=16)
 def plain_text(page: SavedPage) -> str:
-    return (plain_prose(page.text) if page.is_markdown else page.text)[:_PLAIN_CHARS]
+    return (plain_prose(page.text) if page.is_markdown else page.text)[:_MAX_INDEXED_CHARS]
 
 
 def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
@@ -59,11 +61,11 @@ def count_missing_pages(db: sqlite3.Connection, me: bytes, device: bytes) -> int
         " WHERE kind = 'bookmark' AND author = ? AND signer = ? AND has_page_sketch)",
         (me, device),
     )
-    heads = (decoded(block) for (block,) in rows.fetchall())
+    heads = (decode_stored(block) for (block,) in rows.fetchall())
     return len({head.item_id for head in heads if has_page(head) and saved_page(db, head) is None})
 
 
-def counted_web_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
+def web_page_stems(db: sqlite3.Connection, record: Record) -> Sketch | None:
     """Return the stems of a bookmark's web page that count here: those of its text, or the claim of an author
     within the horizon or in a circle."""
     if not has_page(record):
@@ -81,7 +83,7 @@ def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
         _reindex(db, "kind = 'bookmark' AND author = ?", author)
 
 
-def note_page_part(db: sqlite3.Connection, hidden: Record) -> None:
+def on_page_part_stored(db: sqlite3.Connection, hidden: Record) -> None:
     """Index a bookmark again whose text arrives after it."""
     if PAGE_FIELD in hidden.extra and hidden.author == OWNER.get(db):
         _reindex(db, "item = ?", hidden.item_id)

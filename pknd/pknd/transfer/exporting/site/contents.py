@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.trees import Folder, TreeReader
 
 
@@ -44,7 +44,7 @@ def contents_of(
                 yield pages[one.item]
 
     trees = [
-        Chapter(name, parts=list(below(TreeReader(db, Filter(audience=PUBLIC, now=now), owner), TOP)))
+        Chapter(name, parts=list(below(TreeReader(db, ItemFilter(audience=PUBLIC, now=now), owner), TOP)))
         for owner, name in owners.items()
     ]
     if not is_arranged:

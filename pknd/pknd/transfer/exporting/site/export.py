@@ -41,11 +41,11 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.left_items import is_left
+from pknd.storage.store.sources.former_items import is_former_item
 from pknd.storage.store.sources.source_files import Source, all_sources
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
@@ -100,7 +100,7 @@ class SiteExport:
         folder = await asyncio.to_thread(
             _site_folder, self._request.path, LastCopies(self._env, self._view, public=True)
         )
-        web_pages = await asyncio.to_thread(self._env.store.read_now, partial(self._choose, folder))
+        web_pages = await asyncio.to_thread(self._env.store.read_blocking, partial(self._choose, folder))
         async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
             yield progress
         renderer = Renderer(seconds=_RENDER_SECONDS)
@@ -152,7 +152,9 @@ class SiteExport:
 
     def _entry(self, one: Exported, item: Item, date: int) -> SiteEntry:
         file = None
-        if one.size is not None and (one.size > SHOWN_TEXT_BYTES or not one.media_type.startswith("text/")):
+        if one.size is not None and (
+            one.size > MAX_SHOWN_TEXT_BYTES or not one.media_type.startswith("text/")
+        ):
             path = file_path(one, own=one.author == self._view.me)
             file = Attachment(path, one.name or one.title, one.media_type, one.size)
         # The name that a person chose. The user's own name for them is private.
@@ -235,7 +237,7 @@ class SiteExport:
             )
 
     def _links(self, db: sqlite3.Connection, one: Exported, text: str) -> Links:
-        held = get_row(db, one.row)
+        held = get_by_rowid(db, one.row)
         linked, targets = ((), {}) if held is None else links_in(db, held.record, text)
         if joined := self._absent.joined.get(one.row):
             linked, targets = merged_text_links(db, joined)
@@ -294,7 +296,7 @@ def _doubts(db: sqlite3.Connection, item: Cid, source: Source | None, *, is_earl
     if is_early:
         yield "it is dated in the future, and is on the site already"
     if source is None:
-        if is_left(db, item):
+        if is_former_item(db, item):
             yield Notice("it is still on the site, though its file is a draft or has other readers now", step)
     elif not (source.path.is_relative_to(EXPORTS_ROOT) or is_uploaded(source.path)):
         if not os.path.lexists(source.path):

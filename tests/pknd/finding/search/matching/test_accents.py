@@ -15,7 +15,7 @@ from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW
 
 FREQUENT = {
@@ -42,10 +42,10 @@ def publish(db, author, text, lang):
 
 
 def searching(db):
-    matcher = MatcherFactory().for_subset(db, Catalogue().subset(db, lambda _: True), no_text)
+    matcher = MatcherFactory().for_subset(db, Catalogue().readable_subset(db, lambda _: True), no_text)
 
     def found(words):
-        wanted = Filter(now=NOW)
+        wanted = ItemFilter(now=NOW)
         parsed_query = matcher.parse_query(words, wanted, 100, as_typed=True)
         return {hit.stored.record.id for hit in matcher.match(parsed_query, wanted, 100).hits}
 

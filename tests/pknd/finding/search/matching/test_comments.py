@@ -15,9 +15,9 @@ from pknd.finding.search.matching.background_indexing import analyse_pending_com
 from pknd.finding.search.matching.comments import merge_comment_matches
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_one_step
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.answering import answered
 from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
@@ -32,7 +32,7 @@ def joined(db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person) 
 
 
 def stored(db: sqlite3.Connection, record: Record) -> Record:
-    assert ingest(db, record, now=NOW).status is Status.ADDED
+    assert ingest(db, record, now=NOW).status is IngestStatus.ADDED
     read(db)
     return record
 
@@ -52,7 +52,7 @@ def found(db: sqlite3.Connection, asked: str, near: Mapping[Person, int]) -> dic
     statistics = statistics_of(db, query, index)
     distances = {ME.author: 0, **{person.author: far for person, far in near.items()}}
     weights = {person.author: 0.5 ** (far - 1) for person, far in near.items()}
-    wanted = Filter(now=NOW)
+    wanted = ItemFilter(now=NOW)
     hits = search_index(
         db, query, statistics, wanted, limit=10, text_of=lambda *_: None, distances=distances, weights=weights
     )
@@ -107,7 +107,7 @@ def test_a_comment_that_went_is_not_found_even_where_its_row_is_used_again(
     assert found(db, "turbulence", near) == {}
     assert list(found(db, "laminar", near)) == [other.id]
     while not is_tidy(db):
-        tidy_some(db)
+        tidy_one_step(db)
     assert list(found(db, "laminar", near)) == [other.id]
 
 

@@ -15,7 +15,7 @@ from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.full_texts import MAX_RESCORED_HITS, MAX_TEXT_BYTES, rescore_by_full_texts
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
@@ -42,7 +42,7 @@ def scores(
         db,
         query,
         statistics,
-        Filter(now=NOW),
+        ItemFilter(now=NOW),
         limit=200,
         text_of=lambda _db, _held: None,
         distances={},

@@ -19,9 +19,9 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import LocalHit, search_index, statistics_for_peers, statistics_of
 from pknd.finding.search.matching.texts import PartialText
 from pknd.finding.search.presenting.item_passages import select_passage
-from pknd.storage.store.index.index import IndexReader, collection, languages
+from pknd.storage.store.index.index import IndexReader, index_totals, languages
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.social.people import set_opinion
 from tests.support.answering import answered
 from tests.support.indexing import texts
@@ -48,7 +48,7 @@ def find(
     db: sqlite3.Connection,
     asked: str,
     *,
-    wanted: Filter | None = None,
+    wanted: ItemFilter | None = None,
     limit: int = 10,
     near: Mapping[Person, int] | None = None,
     held: Mapping[Cid, str] | None = None,
@@ -58,7 +58,7 @@ def find(
         db,
         query,
         statistics_of(db, query),
-        wanted or Filter(now=NOW),
+        wanted or ItemFilter(now=NOW),
         limit=limit,
         text_of=texts(held or {}),
         distances={person.author: distance for person, distance in (near or {}).items()},
@@ -103,8 +103,8 @@ def test_what_is_replaced_retracted_hidden_or_of_a_blocked_author_is_not_found(
         ingest(db, record, now=NOW)
     set_opinion(db, chiara.author, "blocked", None, NOW)
     assert set(titles(find(db, "wing"))) == {"New wing", "Passing wing"}
-    assert set(titles(find(db, "wing", wanted=Filter(now=NOW + DAY)))) == {"New wing", "Later wing"}
-    assert IndexReader(db).frequency(analyse("gone", "en"), public_only=False) == 0
+    assert set(titles(find(db, "wing", wanted=ItemFilter(now=NOW + DAY)))) == {"New wing", "Later wing"}
+    assert IndexReader(db).document_frequency(analyse("gone", "en"), public_only=False) == 0
 
 
 def test_filters_apply(db: sqlite3.Connection, anna: Person, bruno: Person) -> None:
@@ -112,13 +112,13 @@ def test_filters_apply(db: sqlite3.Connection, anna: Person, bruno: Person) -> N
     ingest(db, anna.note("Paged wing", kind="page"), now=NOW)
     ingest(db, bruno.note("Early wing", time=NOW - DAY), now=NOW)
     cases = {
-        "Tagged wing": Filter(tags=("birds",), now=NOW),
-        "Paged wing": Filter(kind="page", now=NOW),
-        "Early wing": Filter(author=bruno.author, now=NOW),
+        "Tagged wing": ItemFilter(tags=("birds",), now=NOW),
+        "Paged wing": ItemFilter(kind="page", now=NOW),
+        "Early wing": ItemFilter(author=bruno.author, now=NOW),
     }
     for title, wanted in cases.items():
         assert titles(find(db, "wing", wanted=wanted)) == [title]
-    assert len(find(db, "wing", wanted=Filter(since=NOW, now=NOW))) == 2
+    assert len(find(db, "wing", wanted=ItemFilter(since=NOW, now=NOW))) == 2
 
 
 @pytest.mark.slow
@@ -206,7 +206,7 @@ def test_a_peers_figures_come_from_public_summaries_alone_and_are_rounded(
     ingest(db, anna.sealed(secret, epoch), inner=secret, now=NOW)
     statistics = statistics_for_peers(db, parse_query("wing secret", {"en"}))
     assert statistics.frequencies == (32, 0)
-    assert (statistics.documents, collection(db, public_only=False).documents) == (32, 36)
+    assert (statistics.documents, index_totals(db, public_only=False).documents) == (32, 36)
     assert "Secret wing" in titles(find(db, "secret"))
 
 
@@ -233,7 +233,7 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
     statistics = replace(statistics_of(db, query), documents=1000)
 
     def both(withheld: dict[int, Cid]) -> tuple[list[LocalHit], list[str]]:
-        asked = db, query, statistics, Filter(now=NOW)
+        asked = db, query, statistics, ItemFilter(now=NOW)
         own = search_index(*asked, limit=10, text_of=texts({}), distances={}, withheld=withheld)
         return own, titles(answered(db, "wings", withheld=withheld))
 

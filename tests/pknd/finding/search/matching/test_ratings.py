@@ -13,8 +13,8 @@ from pkn_protocol.records.model import Comment, Rating, Record
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.local import LocalHit, search_index, statistics_of
 from pknd.finding.search.matching.ratings import Ratings
-from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter, decoded, get
+from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.lookup import ItemFilter, decode_stored, get_record
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -34,7 +34,7 @@ def item(db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person) ->
 
 def rate(db: sqlite3.Connection, person: Person, item: Record, value: int, *, time: int = NOW) -> None:
     record = person.record("rating", Rating(item.id, value), time=time, item=item.item_id)
-    assert ingest(db, record, now=NOW).status is Status.ADDED
+    assert ingest(db, record, now=NOW).status is IngestStatus.ADDED
 
 
 def found(
@@ -48,7 +48,7 @@ def found(
         db,
         query,
         statistics_of(db, query),
-        Filter(now=NOW),
+        ItemFilter(now=NOW),
         limit=10,
         text_of=lambda _db, _held: None,
         distances={ME.author: 0, **{person.author: far for person, far in near.items()}},
@@ -149,7 +149,7 @@ def test_what_strangers_pile_up_has_no_query_read_all_that_people_near_published
     rate(db, bruno, item, 5)
     for number in range(1200):
         comment = chiara.record("comment", Comment(item.id, "No"), time=NOW - number, item=item.item_id)
-        assert ingest(db, comment, now=NOW).status is Status.ADDED
+        assert ingest(db, comment, now=NOW).status is IngestStatus.ADDED
     piled_up = work()
     assert piled_up < 20
     for number in range(1000):
@@ -187,8 +187,8 @@ def test_beyond_what_others_can_reach_only_what_was_rated_is_looked_at(
 
     def looked_at() -> tuple[list[LocalHit], int]:
         """What is found, and how many records were decoded for it."""
-        decoded.cache_clear()
-        return found(db, near), decoded.cache_info().misses
+        decode_stored.cache_clear()
+        return found(db, near), decode_stored.cache_info().misses
 
     before, unrated = looked_at()
     assert 0 < unrated < 200
@@ -257,7 +257,7 @@ def test_what_strangers_say_of_rated_items_is_not_read_to_find_these(
         return len(steps)
 
     def get_id(db: sqlite3.Connection, cid: Cid) -> int:
-        held = get(db, cid)
+        held = get_record(db, cid)
         assert held is not None
         return held.rowid
 
@@ -268,6 +268,6 @@ def test_what_strangers_say_of_rated_items_is_not_read_to_find_these(
         comment = chiara.record(
             "comment", Comment(wings[3].id, "No"), time=NOW - number, item=wings[3].item_id
         )
-        assert ingest(db, comment, now=NOW).status is Status.ADDED
+        assert ingest(db, comment, now=NOW).status is IngestStatus.ADDED
     db.execute("COMMIT")
     assert work() <= before + 2

@@ -71,10 +71,10 @@ def answers(path, written):
             row = ingest(db, record, now=NOW).rowid
             add_document(db, row, record, public=True, text=text_stems(record.body, text))
             if number % 3 == 1:
-                vocabulary.count_some(db)
-                catalogue.subset(db, is_open)
+                vocabulary.count_oldest_lists(db)
+                catalogue.readable_subset(db, is_open)
         text_of = texts({record.id: text for record, text in written})
-        matcher = MatcherFactory().for_subset(db, catalogue.subset(db, is_open), text_of)
+        matcher = MatcherFactory().for_subset(db, catalogue.readable_subset(db, is_open), text_of)
         asks = (m.Ask(bytes(16), words, (), (), (), 0, 1, 2, 0, 65536, 0, 1000) for words in QUERIES)
         return {ask.text: answer_query(matcher, ask, NOW)[0] for ask in asks}
 
@@ -89,7 +89,7 @@ def test_homes_that_differ_only_in_unreadable_notes_answer_alike(few, drawn):
         for number, (author, title, text, lang) in enumerate([*drawn, (OPEN, "Birds", "A wing", "en")])
     ]
     with TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(restricted, "_FEW_DOCUMENTS", few)
+        patch.setattr(restricted, "_MAX_SMALL_VIEW_DOCS", few)
         # So that a hidden word could take the place of a readable one.
         patch.setattr(vocabulary, "MAX_COMPLETIONS", 1)
         alone = answers(Path(folder, "alone.db"), [pair for pair in written if is_open(pair[0])])
@@ -104,11 +104,11 @@ def test_a_reused_row_keeps_its_readers_in_each_snapshot(db, tmp_path):
     row = ingest(db, SECRET.note("Diary"), now=NOW).rowid
     with closing(open_database(tmp_path / "pkn.db")) as earlier:
         earlier.execute("BEGIN")
-        assert not catalogue.subset(earlier, is_open).mask[row]
+        assert not catalogue.readable_subset(earlier, is_open).mask[row]
         remove_records(db, [row])
         assert ingest(db, OPEN.note("Wings"), now=NOW).rowid == row
-        assert catalogue.subset(db, is_open).mask[row]
-        assert not catalogue.subset(earlier, is_open).mask[row]
+        assert catalogue.readable_subset(db, is_open).mask[row]
+        assert not catalogue.readable_subset(earlier, is_open).mask[row]
 
 
 def test_a_new_note_costs_an_answer_the_same_in_any_home(db):
@@ -118,10 +118,10 @@ def test_a_new_note_costs_an_answer_the_same_in_any_home(db):
     for size in 2, 60:
         for number in range(size):
             ingest(db, OPEN.note(f"Note {number} of {size}"), now=NOW)
-        catalogue.subset(db, is_open)
+        catalogue.readable_subset(db, is_open)
         row, steps = ingest(db, OPEN.note(f"New {size}"), now=NOW).rowid, list[int]()
         db.set_progress_handler(lambda steps=steps: steps.append(1), 1)
-        assert catalogue.subset(db, is_open).mask[row]
+        assert catalogue.readable_subset(db, is_open).mask[row]
         db.set_progress_handler(None, 1)
         costs.append(len(steps))
     assert costs[1] <= costs[0]

@@ -30,7 +30,7 @@ def test_how_many_have_a_word_is_counted_once_until_something_changes(
     def counted() -> tuple[tuple[int, ...], int]:
         index = IndexReader(db)
         figures = statistics_of(db, query, index, strangers.find_excluded(db, near))
-        return figures.frequencies, index.read
+        return figures.frequencies, index.postings_read
 
     assert counted() == ((MIN_NEAR_ITEMS, 0), 3 * MIN_NEAR_ITEMS)
     assert counted() == ((MIN_NEAR_ITEMS, 0), 0)

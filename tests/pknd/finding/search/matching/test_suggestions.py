@@ -18,7 +18,7 @@ from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter, StoredRecord
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from pknd.storage.store.social.people import set_opinion
 from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
@@ -39,7 +39,7 @@ def suggested(db, words, langs, text_of) -> tuple[Suggestion, ...]:
     query = parse_query(" ".join(("the", *words)), langs)
     return tuple(
         one.suggestion
-        for one in suggest_spellings(db, IndexReader(db), query, words, langs, Filter(now=NOW), text_of)
+        for one in suggest_spellings(db, IndexReader(db), query, words, langs, ItemFilter(now=NOW), text_of)
     )
 
 
@@ -109,10 +109,10 @@ def test_counts_of_many_stems_are_those_of_each(db: sqlite3.Connection) -> None:
     ]
     add_terms(db, recent, ["en"] * len(recent))
     reader = IndexReader(db)
-    assert reader.counts(stems).tolist() == [
-        reader.frequency([int(stem)], public_only=False) for stem in stems
+    assert reader.document_counts(stems).tolist() == [
+        reader.document_frequency([int(stem)], public_only=False) for stem in stems
     ]
-    assert index.forgotten(db) == set()
+    assert index.removed_documents(db) == set()
 
 
 def test_a_suggestion_is_a_bounded_search(db: sqlite3.Connection, anna: Person) -> None:

@@ -22,7 +22,7 @@ from pknd.formats.capture.syntax.marks import seen_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter, get_row
+from pknd.storage.store.records.lookup import ItemFilter, get_by_rowid
 from tests.support.indexing import WORDS, texts, written
 from tests.support.people import NOW, Person
 
@@ -64,7 +64,7 @@ def test_a_text_whose_tokens_are_not_those_of_its_vector_has_a_passage(
 ) -> None:
     anna.join(db)
     record, query = written(anna, 1, text, "text/plain"), parse_query("puffin", {"en"})
-    held = get_row(db, ingest(db, record, now=NOW).rowid)
+    held = get_by_rowid(db, ingest(db, record, now=NOW).rowid)
     assert held is not None and isinstance(record.body, Item)
     add_document(db, held.rowid, record, public=True, text=text_stems(record.body, text.lstrip("\ufeff")))
     passage = select_passage(db, held, query, statistics_of(db, query), texts({record.id: text}))
@@ -90,7 +90,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
     def answer(words: str, for_scores: TextLoader) -> list[object]:
         query = parse_query(words, {"en"})
         asked = query, statistics_of(db, query)
-        hits = search_index(db, *asked, Filter(now=NOW), limit=12, text_of=for_scores, distances={})
+        hits = search_index(db, *asked, ItemFilter(now=NOW), limit=12, text_of=for_scores, distances={})
         assert hits
         return [
             (hit, select_passage(db, hit.stored, *asked, texts(held)) is None)

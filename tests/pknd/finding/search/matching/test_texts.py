@@ -9,7 +9,7 @@ import pytest
 from pknd.finding.search.matching import texts
 from pknd.finding.search.matching.texts import cached_text_loader
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import StoredRecord, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from tests.support.people import NOW, Person
 
 
@@ -19,7 +19,7 @@ def test_a_text_is_read_once_for_each_query_as_far_as_there_is_room(
     monkeypatch.setattr(texts, "MAX_CACHED_CHARS", 10)
     anna.join(db)
     rows = [ingest(db, anna.note(title), now=NOW).rowid for title in ("One", "Two", "Three")]
-    held = [one for row in rows if (one := get_row(db, row)) is not None]
+    held = [one for row in rows if (one := get_by_rowid(db, row)) is not None]
     here = {held[0].record.id: "12345678", held[1].record.id: "too long"}
     read: list[StoredRecord] = []
 

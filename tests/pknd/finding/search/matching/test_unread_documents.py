@@ -19,7 +19,7 @@ from pknd.formats.capture.syntax.html import seen_text
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs
-from pknd.storage.store.index.index import NewDocument, add_documents, tidy_now
+from pknd.storage.store.index.index import NewDocument, add_documents, purge_removed_documents
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removal import drop_payload, remove_records
 from tests.support.indexing import WORDS, written
@@ -30,8 +30,8 @@ PAGE = "<title>Frost</title><script>var c = hidden</script><p>The <b>frost</b> o
 
 def held(db: sqlite3.Connection) -> set[tuple[int, int, int]]:
     """Every posting, wherever it lies."""
-    parts = recent.all_of(db)
-    parts += [runs._read(db, chunk) for chunk in runs._chunks(db, "1", ())]
+    parts = recent.read_all(db)
+    parts += [runs._read_chunk(db, chunk) for chunk in runs._select_chunks(db, "1", ())]
     found = [
         one
         for part in parts
@@ -97,7 +97,7 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     remove_records(db, [rowid])
     # It was read before it was taken back, and comes to be written after that.
     apply_changes(db, [late])
-    tidy_now(db)
+    purge_removed_documents(db)
     assert held(db) == set()
     assert db.execute("SELECT count(*) FROM whole_document").fetchone() == (0,)
 

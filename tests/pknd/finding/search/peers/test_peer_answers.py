@@ -23,7 +23,7 @@ from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -50,7 +50,7 @@ async def test_while_many_answers_are_scored_others_are_served(env: Environment)
     incoming = PeerHitMerger(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
     query = parse_query("boundary layer", {"en"})
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
-    state = QueryState(query, figures, None, Filter(now=NOW), ParsedQuery(query))
+    state = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query))
     found = answers()
     scoring = asyncio.create_task(incoming.merge_hits(state, found, found[0].record.author))
     began = turn = time.perf_counter()

@@ -14,7 +14,7 @@ from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.presenting.results import Presenter, QueryState
 from pknd.library.reading.summaries import SourceDevices
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, StoredRecord
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from tests.support.people import NOW, Person
 
 
@@ -22,7 +22,7 @@ def findings(text: str, people: list[Person], confirmed: set[int]) -> QueryState
     """One note of each, the first the best."""
     query = parse_query(text, {"en"})
     figures = Statistics(1, 1.0, (1,) * len(query.terms))
-    found = QueryState(query, figures, None, Filter(now=NOW), ParsedQuery(query))
+    found = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query))
     for place, person in enumerate(people):
         held = StoredRecord(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
         rank = Rank(9.0 - place, 1.0, 1.0, 1.0)

@@ -20,7 +20,7 @@ from pknd.finding.search.matching.local import statistics_of
 from pknd.storage.store.index import index, recent, runs
 from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents, remove_document
 from pknd.storage.store.index.postings import classes_of, documents_of
-from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.empty_store import new_database
@@ -39,7 +39,7 @@ def small(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recent, "MAX_POSTINGS", 120)
     monkeypatch.setattr(recent, "MAX_SMALL_ROWS", 5)
     monkeypatch.setattr(runs, "CHUNK_POSTINGS", 16)
-    monkeypatch.setattr(runs, "STEP_POSTINGS", 60)
+    monkeypatch.setattr(runs, "MERGE_STEP_POSTINGS", 60)
 
 
 def document(number: int, classes: dict[int, int]) -> Record:
@@ -64,10 +64,10 @@ def put(db: sqlite3.Connection, held: Held, numbers: list[int], chance: random.R
 
 def found_by(reader: IndexReader, stem: int) -> dict[int, int]:
     found: dict[int, int] = {}
-    for entries, _ in reader.list_of(stem).postings():
+    for entries, _ in reader.posting_list(stem).text_postings():
         docs, classes = documents_of(entries), classes_of(entries)
         for doc, kind in zip(docs.tolist(), classes.tolist(), strict=True):
-            if doc not in reader.forgotten:
+            if doc not in reader.removed_docs:
                 assert doc not in found, "a document was found twice"
                 found[doc] = kind
     return found
@@ -96,13 +96,13 @@ def test_any_history_of_an_index_finds_what_is_in_it(
                         held[doc] = classes
                         add_documents(db, [NewDocument(doc, document(doc, classes[0]), classes[1])])
             if chance.random() < 0.5 and not index.is_tidy(db):
-                index.tidy_some(db)
+                index.tidy_one_step(db)
         check(db, held, chance)
         for _ in range(1000):
             if index.is_tidy(db):
                 break
-            index.tidy_some(db)
-        assert index.is_tidy(db) and len(index.forgotten(db)) <= len(held) // 100
+            index.tidy_one_step(db)
+        assert index.is_tidy(db) and len(index.removed_documents(db)) <= len(held) // 100
         check(db, held, chance)
         assert db.execute("SELECT count(*) FROM posting_run").fetchone()[0] < 4 * runs.FAN_IN
         db.execute("COMMIT")
@@ -115,12 +115,12 @@ def check(db: sqlite3.Connection, held: Held, chance: random.Random) -> None:
     for stem in chance.sample(STEMS, 10):
         expected = {doc: classes[stem] for doc, (classes, _) in held.items() if stem in classes}
         assert found_by(reader, stem) == expected
-        assert reader.frequency([stem], public_only=False) == len(expected)
-        assert reader.frequency([stem], public_only=True) == sum(held[doc][1] for doc in expected)
+        assert reader.document_frequency([stem], public_only=False) == len(expected)
+        assert reader.document_frequency([stem], public_only=True) == sum(held[doc][1] for doc in expected)
     either = {doc for doc, (classes, _) in held.items() if {100, 101} & classes.keys()}
-    assert reader.frequency([100, 101], public_only=False) == len(either)
-    assert index.collection(db, public_only=False).documents == len(held)
-    assert index.collection(db, public_only=True).documents == sum(public for _, public in held.values())
+    assert reader.document_frequency([100, 101], public_only=False) == len(either)
+    assert index.index_totals(db, public_only=False).documents == len(held)
+    assert index.index_totals(db, public_only=True).documents == sum(public for _, public in held.values())
 
 
 @pytest.mark.usefixtures("small")
@@ -130,7 +130,7 @@ def test_what_is_forgotten_gives_its_space_back(db: sqlite3.Connection) -> None:
     for doc in list(held):
         remove_document(db, doc)
     while not index.is_tidy(db):
-        index.tidy_some(db)
+        index.tidy_one_step(db)
     postings = db.execute("SELECT count(*) FROM posting").fetchone()[0]
     assert postings == db.execute("SELECT count(*) FROM recent_posting").fetchone()[0] == 0
     assert index.languages(db) == set()
@@ -156,7 +156,7 @@ def test_scores_of_the_index_are_those_of_the_records(db: sqlite3.Connection) ->
             for doc, record in records.items()
             if (score := text_score(record, query, statistics)) is not None
         }
-        found = list(Matches(db, query, statistics))
+        found = list(RankedMatches(db, query, statistics))
         assert {doc for doc, _ in found} == expected.keys()
         assert all(isclose(score, expected[doc]) for doc, score in found)
         assert [score for _, score in found] == sorted((score for _, score in found), reverse=True)
@@ -182,7 +182,7 @@ def test_many_documents_are_found_by_what_each_alone_is_found_by(db: sqlite3.Con
         having = {n: terms.classes[stem] for n, terms in expected.items() if stem in terms.classes}
         assert found_by(reader, stem) == having
         public = sum(documents[number].public for number in having)
-        assert reader.frequency([stem], public_only=True) == public
+        assert reader.document_frequency([stem], public_only=True) == public
     lengths = dict(db.execute("SELECT doc, length FROM document"))
     assert lengths == {number: terms.length for number, terms in expected.items()}
 
@@ -197,7 +197,7 @@ async def test_what_was_forgotten_is_taken_out_when_nothing_else_is_written(
     await settle()
     assert await store.read(index.is_tidy)
     query = parse_query("drag", ["en"])
-    matches = await store.read(lambda db: list(Matches(db, query, statistics_of(db, query))))
+    matches = await store.read(lambda db: list(RankedMatches(db, query, statistics_of(db, query))))
     assert len(matches) == 1
 
 
@@ -206,4 +206,4 @@ def test_a_document_without_a_word_to_find_it_by_is_stored_in_an_empty_index(
 ) -> None:
     anna.join(db)
     assert ingest(db, anna.note("The"), now=NOW).status == "added"
-    assert index.collection(db, public_only=True).documents == 1
+    assert index.index_totals(db, public_only=True).documents == 1

@@ -18,8 +18,8 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import statistics_of
 from pknd.storage.store.index import recent
-from pknd.storage.store.index.postings import IndexedTerms, name_of
-from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.postings import IndexedTerms, name_key
+from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.ingest import ingest
 from tests.support.empty_store import new_database
 from tests.support.indexing import add_terms
@@ -73,7 +73,7 @@ def notes(filled: sqlite3.Connection, anna: Person) -> dict[int, Record]:
 def best(db: sqlite3.Connection, notes: dict[int, Record], words: str, most: int) -> list[str]:
     query = parse_query(words, {"en"})
     statistics = statistics_of(db, query)
-    found = list(islice(Matches(db, query, statistics), most))
+    found = list(islice(RankedMatches(db, query, statistics), most))
     for doc, score in found:
         # Whoever has nothing but the record comes to the same score.
         assert text_score(notes[doc], query, statistics) == pytest.approx(score)
@@ -110,7 +110,7 @@ def test_a_word_whose_number_stands_for_a_name_too_is_neither_more_nor_less(
     db: sqlite3.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(recent, "MAX_POSTINGS", 4)
-    wing, other = 7, name_of(7)
+    wing, other = 7, name_key(7)
     for first in (0, 10):
         # Texts that have a word of the number under which it is kept what is called by the wing.
         batch = [IndexedTerms(first + number, {other: 0}, 20, True) for number in range(5)]
@@ -119,7 +119,7 @@ def test_a_word_whose_number_stands_for_a_name_too_is_neither_more_nor_less(
 
     def found(stem: int) -> list[int]:
         query = Query("", (Term("word", frozenset({stem})),))
-        return [doc for doc, _ in Matches(db, query, statistics_of(db, query))]
+        return [doc for doc, _ in RankedMatches(db, query, statistics_of(db, query))]
 
     assert found(wing) == [20]
     add_terms(db, [IndexedTerms(21, {wing: 0}, 20, True, {wing: 1})], ["en"])

@@ -16,10 +16,10 @@ from pkn_protocol.search.scoring import Statistics, bm25
 from pkn_protocol.text.sketch import length_code, length_of_code
 from pknd.finding.search.matching.local import statistics_of
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.index import lists, recent, scores
+from pknd.storage.store.index import posting_lists, recent, scores
 from pknd.storage.store.index.index import IndexReader, remove_document
 from pknd.storage.store.index.postings import IndexedTerms
-from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.scores import RankedMatches
 from tests.support.indexing import add_terms
 
 pytestmark = pytest.mark.slow
@@ -84,8 +84,8 @@ def asked(
 ) -> tuple[list[tuple[int, float]], int]:
     """The best, and how many postings were read."""
     reader = IndexReader(db)
-    found = list(islice(Matches(db, query, statistics_of(db, query, reader), reader), most))
-    return found, reader.read
+    found = list(islice(RankedMatches(db, query, statistics_of(db, query, reader), reader), most))
+    return found, reader.postings_read
 
 
 def same(found: Found, expected: Found) -> bool:
@@ -102,7 +102,7 @@ def test_frequent_words_are_looked_up_and_not_read_through(
     stems: tuple[int, ...],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(lists, "BLOCK_POSTINGS", 16)
+    monkeypatch.setattr(posting_lists, "BLOCK_POSTINGS", 16)
     query = query_of(*stems)
     expected = best_of(documents, query, statistics_of(filled, query))
     found, read = asked(filled, query)
@@ -135,13 +135,13 @@ def test_the_order_is_that_of_all_scores_however_it_is_planned(
     db: sqlite3.Connection, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module, name, value in (
-        (scores, "_SHORT", 0),
-        (scores, "_LOOK", 0),
-        (scores, "_CHECK", 0),
-        (scores, "_FIRST_ASKED", 2),
-        (scores, "_GROWTH", 2),
-        (lists, "BLOCK_POSTINGS", 4),
-        (lists, "_LOOKS", 1),
+        (scores, "_FIXED_COST", 0),
+        (scores, "_LOOKUP_COST", 0),
+        (scores, "_CHECK_COST", 0),
+        (scores, "_FIRST_BATCH_SIZE", 2),
+        (scores, "_BATCH_GROWTH", 2),
+        (posting_lists, "BLOCK_POSTINGS", 4),
+        (posting_lists, "_BLOCK_SEARCH_COST", 1),
         (recent, "MAX_POSTINGS", 700),
     ):
         monkeypatch.setattr(module, name, value)
@@ -174,7 +174,7 @@ def test_the_order_is_that_of_all_scores_however_it_is_planned(
             if one.doc not in gone and out.isdisjoint(one.classes)
         }
         ordered = sorted(expected.items(), key=lambda one: (-round(one[1], 9), one[0]))
-        found = list(Matches(db, query, statistics))
+        found = list(RankedMatches(db, query, statistics))
         assert same(
             sorted(found, key=lambda one: (-round(one[1], 9), one[0])), [one for one in ordered if one[1]]
         )
@@ -185,5 +185,5 @@ def test_a_figure_that_weighs_next_to_nothing_has_no_document_found_twice(
     documents: Sequence[tuple[Document, int]], filled: sqlite3.Connection
 ) -> None:
     query = query_of(EVERYWHERE, RARE)
-    found = list(Matches(filled, query, Statistics(0, 1.0, (2**64 - 1, 2**64 - 1))))
+    found = list(RankedMatches(filled, query, Statistics(0, 1.0, (2**64 - 1, 2**64 - 1))))
     assert len(found) == len({doc for doc, _ in found}) == DOCUMENTS

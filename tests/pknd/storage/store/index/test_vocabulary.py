@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.index.index import NewDocument, add_documents, is_tidy, remove_document, tidy_some
+from pknd.storage.store.index.index import NewDocument, add_documents, is_tidy, remove_document, tidy_one_step
 from pknd.storage.store.index.vocabulary import stems_of_words, words_beginning_with
 from tests.support.people import Person
 
@@ -65,7 +65,7 @@ def test_counted_words_are_found_without_their_lists_and_go_with_the_last_docume
         add(db, doc, "Note", "żółwie xylotomist" if doc < 3 else "ordinary")
     before = stems_beginning_with(db, "xylo", ["en"])
     while not is_tidy(db):
-        tidy_some(db)
+        tidy_one_step(db)
     assert db.execute("SELECT * FROM uncounted_words").fetchall() == []
     remove_document(db, 1)
     assert stems_beginning_with(db, "xylo", ["en"]) == before != set()
@@ -84,7 +84,7 @@ def test_a_counted_word_leaves_the_file_with_its_document(db: sqlite3.Connection
     for doc in range(1, 150):
         add(db, doc, "Note", "xylotomist" if doc == 1 else "ordinary")
     while not is_tidy(db):
-        tidy_some(db)
+        tidy_one_step(db)
     db.execute("COMMIT")
     assert is_on_disk()
     remove_document(db, 1)

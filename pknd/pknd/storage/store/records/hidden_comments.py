@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from pkn_protocol.records.hidden import KIND
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_row, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, stored_from_row
 from pknd.storage.store.settings import OWNER_SQL
 
 
@@ -18,10 +18,10 @@ def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Stored
         f" AND +author = {OWNER_SQL} AND understood AND subject = ?",
         (item, KIND, about),
     )
-    return list(map(held_of_row, rows))
+    return list(map(stored_from_row, rows))
 
 
-def hidden_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[StoredRecord]:
+def hidden_records_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[StoredRecord]:
     """Find the records that are to be deleted with these versions or remarks."""
-    records = [held.record for rowid in rowids if (held := get_row(db, rowid)) is not None]
-    return [one for record in records for one in hidden_records(db, record.item_id, record.id)]
+    records = [stored.record for rowid in rowids if (stored := get_by_rowid(db, rowid)) is not None]
+    return [hidden for record in records for hidden in hidden_records(db, record.item_id, record.id)]

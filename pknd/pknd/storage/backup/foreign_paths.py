@@ -15,46 +15,50 @@ from tomlkit.exceptions import ParseError
 from pknd.storage.home import Home
 
 _SEPARATOR = os.fsencode(os.sep)
-_PATHS = (("source", "path", "1"), ("own_file", "path", "1"), ("setting", "value", "key GLOB 'left-item:*'"))
+_PATH_COLUMNS = (
+    ("source", "path", "1"),
+    ("own_file", "path", "1"),
+    ("setting", "value", "key GLOB 'left-item:*'"),
+)
 """Table, column and rows."""
 
 
-def adopt_paths(home: Home) -> tuple[str, ...]:
+def convert_foreign_paths(home: Home) -> tuple[str, ...]:
     """Spell the paths of files in this system's way, so that imports know them as moved.
 
     Followed folders and the folder for backups cannot exist here. They are dropped, and returned.
     """
     with closing(sqlite3.connect(home.database)) as db, db:
         db.execute("PRAGMA secure_delete = ON")
-        db.create_function("respelled", 1, _respelled)
-        for table, column, rows in _PATHS:
+        db.create_function("respelled", 1, _to_native_path)
+        for table, column, condition in _PATH_COLUMNS:
             db.execute(
                 f"UPDATE OR REPLACE {table} SET {column} = respelled({column})"  # noqa: S608
-                f" WHERE {rows} AND {column} <> respelled({column})"
+                f" WHERE {condition} AND {column} <> respelled({column})"
             )
         # The backup may be older than these tables.
         tables = {name for (name,) in db.execute("SELECT name FROM sqlite_master")}
         if "import_run" in tables:
-            _respell_imports(db)
-        dropped = _drop_followed(db) if "followed_folder" in tables else []
+            _convert_import_paths(db)
+        dropped = _drop_followed_folders(db) if "followed_folder" in tables else []
     return (*dropped, *_drop_backup_folder(home.config))
 
 
-def _respell_imports(db: sqlite3.Connection) -> None:
-    for number, listed in db.execute("SELECT number, paths FROM import_run").fetchall():
-        paths = [_respelled(path.encode("latin-1")).decode("latin-1") for path in json.loads(listed)]
+def _convert_import_paths(db: sqlite3.Connection) -> None:
+    for number, paths_json in db.execute("SELECT number, paths FROM import_run").fetchall():
+        paths = [_to_native_path(path.encode("latin-1")).decode("latin-1") for path in json.loads(paths_json)]
         db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (json.dumps(paths), number))
 
 
-def _drop_followed(db: sqlite3.Connection) -> list[str]:
-    foreign = "FROM followed_folder WHERE path <> respelled(path)"
-    dropped = [path.decode("utf-8", "replace") for (path,) in db.execute(f"SELECT path {foreign}")]
-    db.execute(f"DELETE FROM followed_file WHERE folder IN (SELECT number {foreign})")  # noqa: S608
-    db.execute(f"DELETE {foreign}")
+def _drop_followed_folders(db: sqlite3.Connection) -> list[str]:
+    foreign_rows_sql = "FROM followed_folder WHERE path <> respelled(path)"
+    dropped = [path.decode("utf-8", "replace") for (path,) in db.execute(f"SELECT path {foreign_rows_sql}")]
+    db.execute(f"DELETE FROM followed_file WHERE folder IN (SELECT number {foreign_rows_sql})")  # noqa: S608
+    db.execute(f"DELETE {foreign_rows_sql}")
     return dropped
 
 
-def _respelled(path: bytes) -> bytes:
+def _to_native_path(path: bytes) -> bytes:
     r"""Turn `C:\notes` into `/C:/notes` and `/notes` into `\notes`, or back. A native path stays."""
     if not isinstance(path, bytes) or path.startswith(b"/") == (_SEPARATOR == b"/"):
         return path

@@ -12,9 +12,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
-SEEN = "seen"
+SEEN_FIELD = "seen"
 
 
 def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Value]:
@@ -24,32 +24,40 @@ def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Va
         " ORDER BY time, id",
         (item, me),
     )
-    own = [decoded(block) for (block,) in rows]
-    newest = {one.by: one.id for one in own}
-    ids = [one.id for one in reversed(own) if one.id in newest.values()]
+    own_versions = [decode_stored(block) for (block,) in rows]
+    newest_by_device = {version.by: version.id for version in own_versions}
+    ids = [version.id for version in reversed(own_versions) if version.id in newest_by_device.values()]
     if ids and db.execute("SELECT count(*) FROM device WHERE author = ?", (me,)).fetchone()[0] > 1:
         # Another device may get the retraction before a drop of its newest version, or run on a backup.
-        ids += [*_dropped(db, item), *(one.id for one in reversed(own))]
-    return {SEEN: [CidLink(cid) for cid in list(dict.fromkeys(ids))[:REPLACES]]} if ids else {}
+        ids += [*_dropped_ids(db, item), *(version.id for version in reversed(own_versions))]
+    return {SEEN_FIELD: [CidLink(cid) for cid in list(dict.fromkeys(ids))[:REPLACES]]} if ids else {}
 
 
 def read_seen(retraction: Record) -> tuple[Cid, ...] | None:
     """Read the field. A malformed one counts as absent."""
-    return Fields(dict(retraction.extra)).added(SEEN, Fields.records, REPLACES) or None
+    return Fields(dict(retraction.extra)).added(SEEN_FIELD, Fields.records, REPLACES) or None
 
 
-def unseen_versions(retraction: Record, own: Sequence[Record]) -> set[Cid]:
+def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[Cid]:
     """Pick the versions that other devices of a retraction's author wrote after those that it has seen."""
-    if (listed := read_seen(retraction)) is None:
+    if (listed_ids := read_seen(retraction)) is None:
         return set()
-    seen = Ancestry({one.id: one.replaces for one in own}).upto(listed)
-    last = {one.by: one.time for one in sorted(own, key=lambda one: one.time) if one.id in seen}
-    return {one.id for one in own if one.by != retraction.by and one.time > last.get(one.by, -1)}
+    seen = Ancestry({version.id: version.replaces for version in own_versions}).upto(listed_ids)
+    last_seen_by_device = {
+        version.by: version.time
+        for version in sorted(own_versions, key=lambda version: version.time)
+        if version.id in seen
+    }
+    return {
+        version.id
+        for version in own_versions
+        if version.by != retraction.by and version.time > last_seen_by_device.get(version.by, -1)
+    }
 
 
-def _dropped(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+def _dropped_ids(db: sqlite3.Connection, item: Cid) -> list[Cid]:
     rows = db.execute(
         "SELECT block FROM record WHERE item = ? AND +kind = ? AND understood ORDER BY time DESC LIMIT ?",
         (item, DROP, REPLACES),
     )
-    return [cid for (block,) in rows for cid in decoded(block).replaces]
+    return [cid for (block,) in rows for cid in decode_stored(block).replaces]

@@ -1,0 +1,145 @@
+"""One stem's postings across all runs, read whole or probed for single documents."""
+
+from __future__ import annotations
+
+import sqlite3
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pknd.storage.store.index.postings import (
+    LengthCodes,
+    Uint32Array,
+    are_public,
+    clear_low_bits,
+    first_comment_index,
+    first_name_index,
+    lowest_entries,
+    uint32s_from_blob,
+)
+from pknd.storage.store.index.runs import PostingSpan
+
+BLOCK_POSTINGS = 1024
+"""Postings per partial read, which fill one SQLite page."""
+_BLOCK_SEARCH_COST = 8
+"""Cost of finding a document's block, in sequential block reads."""
+
+
+@dataclass(slots=True)
+class PostingList:
+    """A stem's postings, including those of removed documents.
+
+    `recent_parts` has entries and length codes. `postings_read` counts entries read from runs. Rare
+    colliding name and comment postings of other stems count only in `len` and `public_count`.
+    """
+
+    db: sqlite3.Connection
+    recent_parts: Sequence[tuple[Uint32Array, LengthCodes]]
+    spans: Sequence[PostingSpan]
+    postings_read: int = field(default=0)
+    _length: int = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._length = sum(len(entries) for entries, _ in self.recent_parts)
+        self._length += sum(span.end - span.start for span in self.spans)
+
+    def __len__(self) -> int:
+        return self._length
+
+    @property
+    def public_count(self) -> int:
+        """Number of public postings, known without a read."""
+        return sum(int(np.count_nonzero(are_public(entries))) for entries, _ in self.recent_parts) + sum(
+            span.public_count for span in self.spans
+        )
+
+    def text_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
+        """Yield all entries and length codes."""
+        for entries, codes in self.all_postings():
+            end = first_comment_index(entries)
+            yield entries[:end], codes[:end]
+
+    def comment_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
+        """Yield the comment postings under this key."""
+        for entries, codes in self.all_postings():
+            begin, end = first_comment_index(entries), first_name_index(entries)
+            yield entries[begin:end], codes[begin:end]
+
+    def name_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
+        """Yield the name postings under this key."""
+        for entries, codes in self.all_postings():
+            begin = first_name_index(entries)
+            yield entries[begin:], codes[begin:]
+
+    def text_entries(self) -> Iterator[Uint32Array]:
+        """Yield all entries without length codes."""
+        for entries, _ in self.recent_parts:
+            yield entries[: first_comment_index(entries)]
+        for span in self.spans:
+            entries = self._read_entries(span)
+            yield entries[: first_comment_index(entries)]
+
+    def all_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
+        """Yield the entries and length codes of all kinds."""
+        yield from self.recent_parts
+        for span in self.spans:
+            self.postings_read += span.end - span.start
+            yield span.read(self.db)
+
+    def probe(self, docs: Uint32Array) -> tuple[NDArray[np.bool_], Uint32Array]:
+        """Return a mask of the sorted, distinct `docs` that have the stem, and their entries."""
+        has_stem = np.zeros(len(docs), np.bool_)
+        found_entries = np.zeros(len(docs), np.uint32)
+        if not len(docs):
+            return has_stem, found_entries
+        parts = [entries for entries, _ in self.recent_parts]
+        for span in self.spans:
+            block_count = (span.end - span.start) // BLOCK_POSTINGS
+            parts += (
+                [self._read_entries(span)]
+                if len(docs) * _BLOCK_SEARCH_COST >= block_count
+                else self._read_blocks(span, docs)
+            )
+        targets = lowest_entries(docs)
+        for entries in parts:
+            positions = np.searchsorted(entries, targets)
+            in_range = positions < len(entries)
+            positions[~in_range] = 0
+            in_part = in_range & (clear_low_bits(entries[positions]) == targets) if len(entries) else in_range
+            has_stem |= in_part
+            found_entries[in_part] = entries[positions[in_part]]
+        return has_stem, found_entries
+
+    def _read_entries(self, span: PostingSpan) -> Uint32Array:
+        self.postings_read += span.end - span.start
+        with self.db.blobopen("posting", "entries", span.chunk, readonly=True) as blob:
+            blob.seek(4 * span.start)
+            return uint32s_from_blob(blob.read(4 * (span.end - span.start)))
+
+    def _read_blocks(self, span: PostingSpan, docs: Uint32Array) -> list[Uint32Array]:
+        """Read only the blocks that may hold the documents."""
+        targets: list[int] = lowest_entries(docs).tolist()
+        blocks: list[Uint32Array] = []
+        # Ranges of the list, each with the range of documents that it may hold.
+        pending_ranges = [(span.start, span.end, 0, len(targets))]
+        with self.db.blobopen("posting", "entries", span.chunk, readonly=True) as blob:
+
+            def read(start: int, end: int) -> Uint32Array:
+                self.postings_read += end - start
+                blob.seek(4 * start)
+                return uint32s_from_blob(blob.read(4 * (end - start)))
+
+            while pending_ranges:
+                start, end, first, last = pending_ranges.pop()
+                if first == last:
+                    continue
+                if end - start <= BLOCK_POSTINGS:
+                    blocks.append(read(start, end))
+                    continue
+                middle = (start + end) // 2
+                cut = bisect_left(targets, int(clear_low_bits(read(middle, middle + 1))[0]), first, last)
+                pending_ranges += [(start, middle, first, cut), (middle, end, cut, last)]
+        return blocks

@@ -1,0 +1,139 @@
+"""Counts and pages of an item's comments and backlinks. Only a page's records are decoded."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
+from pkn_protocol.records.ids import Cid, short_id
+from pkn_protocol.records.model import Record
+from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.lookup import (
+    BY_KNOWN,
+    COLUMNS,
+    ITEM_KIND_LIST,
+    NO_HIDDEN_LEAD,
+    VISIBLE,
+    StoredRecord,
+    stored_from_row,
+)
+from pknd.storage.store.records.version_list import VersionIds
+
+_VISIBLE_COMMENTS = (
+    "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"  # noqa: S608
+    f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {NO_HIDDEN_LEAD}"
+)
+_FROM_REPLIES = "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
+
+
+def marked_replies(db: sqlite3.Connection, item: Cid, comment: Cid) -> list[Record]:
+    """List the replies to a comment that have a mark."""
+    query = f"SELECT {COLUMNS} {_FROM_REPLIES} AND subject = :id AND mark NOT NULL"
+    return [stored_from_row(row).record for row in db.execute(query, {"item": item, "id": comment})]
+
+
+def is_version_of_item(db: sqlite3.Connection, item: Cid, cid: Cid) -> bool:
+    """Tell whether an id is that of a version of an item, held or replaced by a held one."""
+    query = (
+        "SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"  # noqa: S608
+        f" WHERE old = ?2 AND +item = ?1 AND +kind IN ({ITEM_KIND_LIST})"
+    )
+    return cid == item or cid in VersionIds(db, item) or bool(db.execute(query, (item, cid)).fetchone())
+
+
+def backlink_rows(db: sqlite3.Connection, item: Cid) -> dict[Cid, int]:
+    """Map the shown items that link to an item by its id to their rows: near authors first, newest first."""
+    query = (
+        f"SELECT item, rowid FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
+        f" ORDER BY {BY_KNOWN} DESC, record.time DESC"
+    )
+    rows_by_item: dict[Cid, int] = {}
+    for link_target in (
+        item,
+        *(
+            earlier_name
+            for earlier_item in earlier_items(db, item)
+            for earlier_name in (earlier_item, short_id(earlier_item))
+        ),
+    ):
+        for linking_item, row in db.execute(query, (link_target,)):
+            rows_by_item.setdefault(linking_item, row)
+    return rows_by_item
+
+
+class CommentList:
+    """The comments on an item, newest first. Those of strangers come last, so that spam hides nothing."""
+
+    def __init__(self, db: sqlite3.Connection, item: Cid, *, now: int) -> None:
+        self._db = db
+        self._parameters = {"item": item, "now": now, "latest": now + MAX_AHEAD_MS}
+
+    def count(self) -> int:
+        return self._count("1")
+
+    def read_page(self, skip: int, limit: int) -> list[StoredRecord]:
+        order_and_limit = "ORDER BY time DESC, id DESC LIMIT :most OFFSET :skip"
+        comments = list(
+            self._select("record_comment", f"{BY_KNOWN} {order_and_limit}", most=limit, skip=skip)
+        )
+        if len(comments) < limit:
+            skip = 0 if comments else max(skip - self._count(BY_KNOWN), 0)
+            # The owner's setting may be missing, which makes the condition null.
+            by_strangers = f"{BY_KNOWN} IS NOT 1 {order_and_limit}"
+            comments += self._select("record_comment", by_strangers, most=limit - len(comments), skip=skip)
+        return comments
+
+    def position_of(self, comment: StoredRecord) -> int:
+        """Count the comments that are listed before one."""
+        is_newer = "(time, id) > (:time, :id)"
+        query = f"SELECT {BY_KNOWN} FROM record WHERE rowid = ?"  # noqa: S608
+        [is_known] = self._db.execute(query, (comment.rowid,)).fetchone()
+        comes_before = f"{BY_KNOWN} {'AND' if is_known else 'OR'} {is_newer}"
+        return self._count(comes_before, time=comment.record.time, id=comment.record.id)
+
+    def find_by_id(self, cid: Cid) -> list[StoredRecord]:
+        """Find the current wording of a comment by the id of any of its versions."""
+        rowids_query = (
+            "SELECT rowid FROM record WHERE id = :id UNION ALL SELECT record FROM replaced WHERE old = :id"
+        )
+        return list(self._select(None, f"rowid IN ({rowids_query})", id=cid))
+
+    def list_since(self, time: int, limit: int) -> list[StoredRecord]:
+        """List comments from a time on, oldest first."""
+        condition = "time >= :time ORDER BY time, id LIMIT :most"
+        return list(self._select("record_comment", condition, time=time, most=limit))
+
+    def with_patches(self) -> list[StoredRecord]:
+        """List the comments that suggest a change, oldest first."""
+        return list(self._select("record_patch", "has_patch ORDER BY time, id"))
+
+    def replies(self, comment: Cid, limit: int) -> list[StoredRecord]:
+        """List the newest replies to a comment."""
+        condition = "subject = :id ORDER BY time DESC LIMIT :most"
+        return list(self._select("record_about", condition, id=comment, most=limit))
+
+    def with_quotes(self, limit: int) -> list[StoredRecord]:
+        """List known people's newest comments that have a quote, but none that is plainly resolved."""
+        version_ids = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
+        has_marked_reply = (
+            f"EXISTS (SELECT 1 {_FROM_REPLIES} AND subject IN ({version_ids}) AND "
+            f"{BY_KNOWN} AND mark = '{{}}')"
+        )
+        resolved, reopened = has_marked_reply.format("resolved"), has_marked_reply.format("reopened")
+        is_open = f"SELECT NOT {resolved} OR {reopened} FROM record AS first WHERE first.rowid = record.rowid"  # noqa: S608
+        condition = f"has_quote AND {BY_KNOWN} AND ({is_open})"
+        return list(self._select("record_quote", f"{condition} ORDER BY time DESC LIMIT :most", most=limit))
+
+    def _count(self, condition: str, **values: object) -> int:
+        query = (
+            f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_VISIBLE_COMMENTS} "
+            f"AND ({condition})"
+        )  # noqa: S608
+        return int(self._db.execute(query, self._parameters | values).fetchone()[0])
+
+    def _select(self, index: str | None, condition: str, **values: object) -> Iterator[StoredRecord]:
+        index_clause = "NOT INDEXED" if index is None else f"INDEXED BY {index}"
+        query = f"SELECT {COLUMNS} FROM record {index_clause} WHERE {_VISIBLE_COMMENTS} AND {condition}"  # noqa: S608
+        return map(stored_from_row, self._db.execute(query, self._parameters | values).fetchall())
