@@ -27,7 +27,7 @@ from pkn_protocol.records.model import Device, Item
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.social.people.founding_records import founding_records
+from pknd.social.people.founding_records import write_founding_records
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.batch import IncomingRecord, ingest_many
@@ -70,7 +70,7 @@ def fill(home: Path, people: int = PEOPLE) -> None:
     db = store._connection
     with db:
         db.execute("BEGIN")
-        founding_records(db, env, "Anna")
+        write_founding_records(db, env, "Anna")
     for arrivals, author in islice(_people(now), people):
         with db:
             db.execute("BEGIN")

@@ -112,7 +112,7 @@ async def _make_friends(carla: Inside, people: int, each: int) -> None:
             records.append(note)
             texts[note.id] = text.encode()
         await carla.env.store.write(partial(store, records=records, texts=texts))
-    await carla.daemon.social.people.circles_changed(())
+    await carla.daemon.social.people.on_circles_changed(())
 
 
 def _summary(text: str) -> Item:

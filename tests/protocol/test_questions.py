@@ -35,16 +35,18 @@ DESK, LAPTOP = REFERRAL.by, questions.key("laptop").public
 @dataclass(frozen=True)
 class People:
     me: AuthorId = CARLA
-    steps: dict[AuthorId, int] = field(default_factory=lambda: dict.fromkeys((ANNA, CARLA, DORA, BEA), 1))
+    search_distances: dict[AuthorId, int] = field(
+        default_factory=lambda: dict.fromkeys((ANNA, CARLA, DORA, BEA), 1)
+    )
     members: frozenset[AuthorId] = frozenset({ANNA, CARLA, DORA})
     blocked: tuple[AuthorId, ...] = ()
     circles: tuple[str, ...] = (TEAM,)
-    left: tuple[str, ...] = ()
-    removed: tuple[tuple[AuthorId, DeviceId], ...] = ()
+    left_circles: tuple[str, ...] = ()
+    removed_devices: tuple[tuple[AuthorId, DeviceId], ...] = ()
 
     @property
-    def known(self):
-        return self.steps
+    def known_people(self):
+        return self.search_distances
 
     def readers(self, audience):
         return (self.members if audience == TEAM else {only_member(audience)}) - {self.me}
@@ -104,7 +106,7 @@ def test_a_vector_holds_in_either_order_of_arrival(case):
 def test_other_devices_take_over_only_from_a_removed_one():
     case = carried(BEGUN, ANSWER)
     assert plan(case, device=LAPTOP) == []
-    assert plan(case, People(removed=((CARLA, DESK),)), LAPTOP) == [["copy", cid_text(ANSWER.id)]]
+    assert plan(case, People(removed_devices=((CARLA, DESK),)), LAPTOP) == [["copy", cid_text(ANSWER.id)]]
 
 
 def test_only_the_go_betweens_own_record_ties_a_referral():
@@ -125,7 +127,10 @@ def test_a_dropped_copy_forbids_its_original():
 
 
 def test_each_side_is_told_when_the_other_is_out_of_reach():
-    for people, told in ((People(steps={ANNA: 1}), QUESTION), (People(circles=(), left=(TEAM,)), REFERRAL)):
+    for people, told in (
+        (People(search_distances={ANNA: 1}), QUESTION),
+        (People(circles=(), left_circles=(TEAM,)), REFERRAL),
+    ):
         [duty] = plan_duties(carried(BEGUN, ANSWER), people, DESK)
         assert isinstance(duty, ReportDuty)
         assert (duty.status, duty.side.item) == (ENDED, told.id)

@@ -33,7 +33,7 @@ class Apart:
         """Make the team, and let all others join by a knock."""
         admin, *guests = self.people
         async with awake(admin) as daemon:
-            await daemon.social.circles.new(CIRCLE, CircleRequest())
+            await daemon.social.circles.create(CIRCLE, CircleRequest())
             await daemon.network.mailboxes.use(CIRCLE, str(self.drive))
             self.link = await invite(admin)
         for guest in guests:

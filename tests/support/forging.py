@@ -27,7 +27,7 @@ async def key_of(daemon: Daemon, audience: str) -> EpochKey:
     """Get the key that would seal a daemon's next record."""
     env, people = daemon.storage.env, daemon.social.people
     key = await env.store.write(lambda db: Gate(db, env, people.view)._current_key(audience))
-    await people.circles_changed(())
+    await people.on_circles_changed(())
     return key
 
 

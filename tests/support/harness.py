@@ -22,7 +22,7 @@ from pkn_protocol.control.people import PEERS
 from pkn_protocol.control.status import STATUS
 from pkn_protocol.records.ids import parse_did_key
 from pkn_system import system
-from pknd.social.people.recovery_writer import is_written
+from pknd.social.people.recovery_writer import is_state_backed_up
 from tests.support.disk import files_with
 
 PKN = Path(sys.executable).with_name("pkn")
@@ -139,7 +139,7 @@ class AnyNode(ABC):
         statement = "SELECT id FROM record WHERE kind = 'recovery' AND author = ?"
         author = parse_did_key(self.id)
         with contextlib.closing(self._reader()) as db:
-            written = is_written(db, author)
+            written = is_state_backed_up(db, author)
         own = set(self.asked_of_disk(statement, author))
         return written and own <= set(friend.asked_of_disk(statement, author))
 

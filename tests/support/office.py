@@ -9,7 +9,7 @@ from pathlib import Path
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pkn_protocol.records.ids import AuthorId
-from pknd.social.circles.service import NamedCircles
+from pknd.social.circles.service import CircleService
 from pknd.storage.store.social.circles import epochs
 from tests.support.inside import Inside
 from tests.support.machines import meet, readable, write
@@ -46,13 +46,13 @@ async def open_office(folder: Path, *, admin: bool = True) -> AsyncIterator[Offi
     anna, bruno, chiara, _ = office.people
     try:
         await office.start(*office.people)
-        await circles(anna).new("aero", CircleRequest())
+        await circles(anna).create("aero", CircleRequest())
         await write(anna, "Handbook", "aero")
         office.link = await invite(anna)
         for one in (bruno, chiara):
             await join(one, office.link)
         if admin:
-            await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+            await circles(anna).promote("aero", CircleRequest(("Bruno",)))
         await meet(chiara, bruno)
         await settle()
         assert readable(bruno) == readable(chiara) == {"Handbook"}
@@ -61,7 +61,7 @@ async def open_office(folder: Path, *, admin: bool = True) -> AsyncIterator[Offi
         await office.stop(*office.running)
 
 
-def circles(person: Inside) -> NamedCircles:
+def circles(person: Inside) -> CircleService:
     return person.daemon.social.circles
 
 

@@ -8,7 +8,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Comment
 from pknd.daemon import Daemon
-from pknd.social.people.recovery_writer import is_written
+from pknd.social.people.recovery_writer import is_state_backed_up
 from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import recover_keys
 from pknd.storage.store.records.lookup import records_of_kind
@@ -42,7 +42,7 @@ def state_is_kept(person: Inside, friend: Inside) -> bool:
     own, kept = (
         one.env.store.read_blocking(lambda db: current_recovery_records(db, me)) for one in (person, friend)
     )
-    return person.env.store.read_blocking(lambda db: is_written(db, me)) and own == kept
+    return person.env.store.read_blocking(lambda db: is_state_backed_up(db, me)) and own == kept
 
 
 def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:

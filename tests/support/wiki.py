@@ -44,7 +44,7 @@ async def wiki(folder: Path, *names: str) -> AsyncIterator[list[Member]]:
         for one in people[1:]:
             await befriend(people[0], one)
         await settle()
-        await people[0].daemon.social.circles.new(CIRCLE, CircleRequest(people=names[1:]))
+        await people[0].daemon.social.circles.create(CIRCLE, CircleRequest(people=names[1:]))
         await settle()
         yield people
 

@@ -419,7 +419,7 @@ class Items:
                     with_folders=with_folders,
                 )
             # Passers-by follow all others, so a cursor says in which part the list goes on.
-            strangers = tuple(item_counts_by_author(db).keys() - view.known)
+            strangers = tuple(item_counts_by_author(db).keys() - view.known_people)
             store_filter = replace(_build_store_filter(db, list_filter, view, self._env), strangers=strangers)
             read = partial(find_texts_to_review, view=view) if list_filter.unconfirmed else list_items
             before = _parse_cursor(

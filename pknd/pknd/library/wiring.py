@@ -69,7 +69,7 @@ class LibraryWing:
             announce=network.announce,
             check_room=network.retention.check_free_space,
         )
-        people.wire(self.publisher, online=channel.connected_authors)
+        people.set_dependencies(self.publisher, online=channel.connected_authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
         self.holders = holders = partial(online_source_devices, channel, env.keys.device)
         self.collections = Collections(env, publisher)

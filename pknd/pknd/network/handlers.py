@@ -51,7 +51,7 @@ class PeerHandlers:
     def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
         if self.people.view.trust(peer.author) is Trust.BLOCKED:
             return "not welcome here"
-        if (peer.author, peer.device) in self.people.view.removed:
+        if (peer.author, peer.device) in self.people.view.removed_devices:
             return REMOVED_BY_OWNER
         return self.wing.ban_list.ban_reason(peer.device)
 

@@ -97,7 +97,9 @@ class Retention:
         )
         view, copies_ceiling = self._people.view, self._max_disk() // STRANGERS_SHARE
         await self._env.store.write(
-            partial(expire_copies, known=view.known, leads=view.leads, now=now, max_bytes=copies_ceiling)
+            partial(
+                expire_copies, known=view.known_people, leads=view.leads, now=now, max_bytes=copies_ceiling
+            )
         )
         mark_bytes = await self._env.store.read(tombstone_bytes)
         await self._trim_blocked_and_marks(mark_bytes)
@@ -167,7 +169,7 @@ class Retention:
             ceiling -= leads_disk_budget(self._max_disk())
 
         def find_strangers(db: sqlite3.Connection) -> list[Stranger]:
-            known = view.neighbours | view.writers | view.blocked | acquaintances(db, view.me)
+            known = view.neighbours | view.all_time_colleagues | view.blocked | acquaintances(db, view.me)
             return strangers_to_evict(db, known, mark_bytes, excluded=view.leads)
 
         candidates = await self._env.store.read(find_strangers)
@@ -185,7 +187,7 @@ class Retention:
     def _eviction_distances(self) -> dict[AuthorId, int]:
         """Order people for making room. Present and former colleagues count like trusted people."""
         view = self._people.view
-        colleagues = view.former | view.writers
+        colleagues = view.former_contacts | view.all_time_colleagues
         return {**view.distances, **dict.fromkeys(colleagues, 1)}
 
     async def _make_room(self, size: int) -> int:
@@ -197,7 +199,7 @@ class Retention:
         # Contents of former colleagues and friends go last: their authors no longer give them out.
         me, distances = (
             self._env.keys.author,
-            self._eviction_distances() | dict.fromkeys(self._people.view.former, 0),
+            self._eviction_distances() | dict.fromkeys(self._people.view.former_contacts, 0),
         )
         for _ in range(_MAX_BATCHES):
             freed = await self._env.store.write(
@@ -221,7 +223,7 @@ class Retention:
             lambda db: [AuthorId(a) for (a,) in db.execute("SELECT DISTINCT author FROM record")]
         )
         for author in authors:
-            if author != view.me and author not in view.writers:
+            if author != view.me and author not in view.all_time_colleagues:
                 by_distance.setdefault(distances.get(author, BEYOND_HORIZON), []).append(author)
         for distance in sorted(by_distance, reverse=True):
             for author in by_distance[distance]:
@@ -239,10 +241,12 @@ class Retention:
 
     def _halve_largest_writer(self, db: sqlite3.Connection) -> bool:
         view = self._people.view
-        largest = max(view.writers, key=lambda writer: quota_usage_of(db, writer).bytes, default=None)
+        largest = max(
+            view.all_time_colleagues, key=lambda writer: quota_usage_of(db, writer).bytes, default=None
+        )
         if largest is None or not delete_older_half(db, largest):
             return False
-        circle_quota(view, self._max_disk()).record_cuts(db, view.writers & all_floors(db).keys())
+        circle_quota(view, self._max_disk()).record_cuts(db, view.all_time_colleagues & all_floors(db).keys())
         return True
 
     async def _write_in_batches(self, work: Callable[[sqlite3.Connection], int]) -> int:

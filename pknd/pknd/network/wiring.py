@@ -57,8 +57,8 @@ from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import IngestResult
 from pknd.network.sync.leads import LeadKeeper
 from pknd.network.sync.service import Sync
-from pknd.social.circles.roles import Roles
-from pknd.social.circles.service import NamedCircles
+from pknd.social.circles.roles import RoleCommands
+from pknd.social.circles.service import CircleService
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
@@ -176,7 +176,7 @@ class NetworkWing:
             caught_up_with_devices, env, channel, dialer, sync, self.exchange
         )
         self.device_invitations = DeviceInvitations(
-            env, invitation_desk, self.exchange, people.circles_changed
+            env, invitation_desk, self.exchange, people.on_circles_changed
         )
         self.host = InvitationHost(
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
@@ -208,7 +208,7 @@ class NetworkWing:
                 self.clocks,
             )
         )
-        social.circles = NamedCircles(
+        social.circles = CircleService(
             env,
             people,
             compare=self._exchange_changes,
@@ -222,7 +222,7 @@ class NetworkWing:
         self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes)
         sync.received.add(self._on_records_received)
         people.changed.add(self._on_people_changed)
-        social.roles = Roles(env, people, social.circles)
+        social.roles = RoleCommands(env, people, social.circles)
         storage.config_changed.add(self._on_config_changed)
         self.loops: dict[str, Loop] = {
             "sync": self.sync.run,
@@ -263,7 +263,7 @@ class NetworkWing:
     def announce(self, records: Sequence[Record]) -> None:
         """Pass on own records that are new."""
         self.sync.announce(records)
-        self.recovery_writer.published(records)
+        self.recovery_writer.on_published(records)
         if self._env.store.pause.is_active:
             self.background_writes.begin(
                 self._social.people.release_keys([record for record in records if record.kind != "grant"])
@@ -278,7 +278,7 @@ class NetworkWing:
         """Do the work that is due every few minutes."""
         await self.candidates.update_stored_authors()
         await self.choose_neighbours()
-        await self._social.recovery.end_when_due()
+        await self._social.recovery.delete_secret_if_due()
         await self.retention.maintain()
         await self._env.store.maintain(now=self._env.now())
 
@@ -332,7 +332,7 @@ class NetworkWing:
         if self.clocks.has_jumped():
             # Both ends of a connection remember the old time, and vouches count by the clock.
             self.sync.reconnect()
-            await self._social.people.circles_changed(())
+            await self._social.people.on_circles_changed(())
         # Connections may have died without a word. A peer that does not answer is dialled again.
         self.channel.check_connections()
         self.port_mapper.refresh()
@@ -367,7 +367,7 @@ class NetworkWing:
 
     async def _on_records_received(self, result: IngestResult, _: object) -> None:
         self.fetcher.on_records_received(result.added)
-        if await self._social.recovery.arrived(result.added):
+        if await self._social.recovery.on_records_received(result.added):
             await self._social.people.changed.tell()
 
     async def _on_people_changed(self) -> None:

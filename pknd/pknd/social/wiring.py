@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pknd.social.circles.roles import Roles
-from pknd.social.circles.service import NamedCircles
+from pknd.social.circles.roles import RoleCommands
+from pknd.social.circles.service import CircleService
 from pknd.social.people.default_audience import UserSettings
-from pknd.social.people.founding_records import founding_records
+from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
 from pknd.storage.store.records.void_records import resume_removals
@@ -16,7 +16,7 @@ from pknd.storage.wiring import StorageWing
 async def open_social(storage: StorageWing) -> SocialWing:
     """Found the user's identity if it is new, finish what the last run left, and read whom they trust."""
     env, settings = storage.env, storage.config.config
-    await env.store.write(lambda db: founding_records(db, env, settings.name))
+    await env.store.write(lambda db: write_founding_records(db, env, settings.name))
     await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))
@@ -27,9 +27,9 @@ async def open_social(storage: StorageWing) -> SocialWing:
 
 
 class SocialWing:
-    circles: NamedCircles
+    circles: CircleService
     """Made by the network wing, because its commands talk to peers."""
-    roles: Roles
+    roles: RoleCommands
 
     def __init__(self, storage: StorageWing) -> None:
         env, config = storage.env, storage.config
@@ -38,9 +38,9 @@ class SocialWing:
         )
         self.recovery = Recovery(env, storage.home.keys, people)
         self.settings = UserSettings(config, people)
-        config.computed_default = self._worked_out
+        config.computed_default = self._computed_default
 
-    def _worked_out(self, key: str) -> str | None:
+    def _computed_default(self, key: str) -> str | None:
         """Give the value that holds for a setting which is not set."""
         view = self.people.view
         if key == "give_leads":

@@ -168,7 +168,7 @@ class _DutyPlanner:
 
     def _acts_for(self, signer: DeviceId) -> bool:
         """Tell whether this device does the work of `signer`. All others take over from a removed one."""
-        return signer == self._device or (self._people.me, signer) in self._people.removed
+        return signer == self._device or (self._people.me, signer) in self._people.removed_devices
 
     def _must_retract(self, candidate: ReferralCandidate, binding: ReferralBinding | None) -> bool:
         question = self._question
@@ -198,12 +198,14 @@ class _DutyPlanner:
 
     def _can_reach_asker(self) -> bool:
         question = self._question
-        return question.audience not in self._people.left and question.owner not in self._people.blocked
+        return (
+            question.audience not in self._people.left_circles and question.owner not in self._people.blocked
+        )
 
     def _can_reach_recipient(self, referral: Side) -> bool:
         audience = referral.audience or ""
         if person := only_member(audience):
-            return self._people.steps.get(person) == 1
+            return self._people.search_distances.get(person) == 1
         return audience in self._people.circles
 
     def _is_open(self, referral: Side) -> bool:
@@ -232,7 +234,7 @@ class _DutyPlanner:
             yield from self._reconcile_status(self._current_status_report(referral), reported, binding)
 
     def _is_known_to_asker(self, referral: Side, binding: ReferralBinding) -> bool:
-        if self._question.owner is None or self._people.steps.get(self._question.owner) != 1:
+        if self._question.owner is None or self._people.search_distances.get(self._question.owner) != 1:
             return False
         if binding.report and binding.report.record.audience != PRIVATE:
             return True
@@ -270,7 +272,7 @@ class _DutyPlanner:
         answers = {
             comment_id: post
             for person in sorted(writers - {asker})
-            if self._people.steps.get(person) == 1
+            if self._people.search_distances.get(person) == 1
             for comment_id, post in onward_posts(referral, person).items()
         }
         replies = onward_posts(question, asker)

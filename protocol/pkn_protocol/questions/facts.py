@@ -20,11 +20,11 @@ class KnownPeople(Protocol):
     def me(self) -> AuthorId: ...
 
     @property
-    def steps(self) -> Mapping[AuthorId, int]:
+    def search_distances(self) -> Mapping[AuthorId, int]:
         """Each person's distance. Friends and colleagues have 1."""
 
     @property
-    def known(self) -> Collection[AuthorId]: ...
+    def known_people(self) -> Collection[AuthorId]: ...
 
     @property
     def blocked(self) -> Collection[AuthorId]: ...
@@ -34,11 +34,11 @@ class KnownPeople(Protocol):
         """The teams that the user is in."""
 
     @property
-    def left(self) -> Collection[str]:
+    def left_circles(self) -> Collection[str]:
         """The teams that the user was in."""
 
     @property
-    def removed(self) -> Collection[tuple[AuthorId, DeviceId]]: ...
+    def removed_devices(self) -> Collection[tuple[AuthorId, DeviceId]]: ...
 
     def readers(self, audience: str) -> frozenset[AuthorId]:
         """Return the other people who read what the user writes for an audience."""

@@ -60,7 +60,7 @@ def answers_on(side: Side, people: KnownPeople) -> list[Post]:
         for post in side.posts.values()
         if post.author != side.owner
         and post.author not in people.blocked
-        and (side.audience is not None or post.author in people.known)
+        and (side.audience is not None or post.author in people.known_people)
     ]
 
 

@@ -31,7 +31,7 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
         async with chiara.running() as c:
             await befriend(anna, chiara)
             for name in audiences[1:]:
-                await a.social.circles.new(name, CircleRequest(("Chiara",)))
+                await a.social.circles.create(name, CircleRequest(("Chiara",)))
             first = [await note(anna, f"First {to}", to) for to in audiences]
             second = [await note(anna, to, to) for to in audiences]
             await settle()
@@ -42,7 +42,7 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
             await a.social.circles.delete("deleted")
             await settle()
             assert not c.social.people.view.circles
-            assert not a.social.people.view.companions
+            assert not a.social.people.view.circle_only_people
             keys = keys_at(chiara)
         for to in audiences[:2]:
             assert await named(anna, await note(anna, "Never hers", to)) == {}
@@ -65,7 +65,7 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
     async with anna.running() as a, bruno.running() as b, xenia.running() as x:
         await befriend(anna, bruno)
         await befriend(anna, xenia)
-        await a.social.circles.new("team", CircleRequest(("Bruno", "Xenia")))
+        await a.social.circles.create("team", CircleRequest(("Bruno", "Xenia")))
         await settle()
         assert b.social.people.view.circles and x.social.people.view.circles
         his, hers = await note(bruno, "His", "team"), await note(xenia, "Hers", "team")
@@ -77,7 +77,7 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
         assert bruno.env.keys.author in x.social.people.view.names
         await a.social.circles.remove("team", CircleRequest(("Xenia",)))
         await settle()
-        assert not (b.social.people.view.companions or x.social.people.view.circles)
+        assert not (b.social.people.view.circle_only_people or x.social.people.view.circles)
         assert await named(xenia, hers) == {"Anna": False, "Bruno": False}
         await b.library.items.retract(comment.id)
         await settle()

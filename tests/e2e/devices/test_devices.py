@@ -13,7 +13,7 @@ from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
-from pknd.social.people.recovery_writer import is_written
+from pknd.social.people.recovery_writer import is_state_backed_up
 from pknd.storage.store.news.watches import saved_watches
 from pknd.storage.store.social.circles import epochs
 from pknd.storage.store.social.recovery import own_recovery_records
@@ -51,7 +51,9 @@ def is_remembered(machine: Inside, friend: Inside) -> bool:
     def held(one: Inside) -> set[bytes]:
         return {record.id for record in one.env.store.read_blocking(lambda db: own_recovery_records(db, me))}
 
-    return machine.env.store.read_blocking(lambda db: is_written(db, me)) and held(machine) <= held(friend)
+    return machine.env.store.read_blocking(lambda db: is_state_backed_up(db, me)) and held(machine) <= held(
+        friend
+    )
 
 
 async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Path) -> None:
@@ -61,8 +63,8 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
         tap.listen(b)
         await befriend(desk, bruno)
         await a.social.people.block(somebody(1))
-        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
-        await a.social.circles.new("former", CircleRequest(()))
+        await a.social.circles.create("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.create("former", CircleRequest(()))
         await a.finding.news.save_question("nuts", WatchRequest("walnut"))
         await desk.config.set("lang", "de")
         await desk.config.set("max_disk", "1 GiB")
@@ -78,7 +80,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
             assert opinions(laptop) == {"Bruno": "trusted", None: "blocked"}
             assert watches(laptop) == {"nuts": "walnut"}
             assert (laptop.config.config.lang, laptop.config.config.max_disk) == ("de", None)
-            assert await second.social.recovery.recovered() is None
+            assert await second.social.recovery.recent_recovery() is None
             assert len((await a.social.people.people()).people) == 3
             assert second.network.channel.is_connected(bruno.env.keys.device)
             assert second.social.people.view.circles

@@ -63,7 +63,7 @@ async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_c
         async with bruno.running(), chiara.running():
             await befriend(desk, bruno)
             await befriend(desk, chiara)
-            await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+            await a.social.circles.create("garden", CircleRequest(("Bruno",)))
             await write(desk, "Spring", "garden")
             await settle()
             assert "Spring" in readable(bruno)

@@ -39,7 +39,7 @@ async def remove(
 def knows_of_removal(friend: Inside, lost: Inside) -> bool:
     gone = (lost.env.keys.author, lost.env.keys.device)
     is_held = friend.env.store.read_blocking(lambda db: is_removal_complete(db, *gone))
-    return is_held and gone in friend.daemon.social.people.view.removed
+    return is_held and gone in friend.daemon.social.people.view.removed_devices
 
 
 @pytest.mark.slow
@@ -52,7 +52,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
         async with chiara.running():
             await befriend(laptop, bruno)
             await befriend(laptop, chiara)
-            await b.social.circles.new("choir", CircleRequest(("Anna",)))
+            await b.social.circles.create("choir", CircleRequest(("Anna",)))
             await note(laptop, "Open", "public")
             await note(laptop, "Sealed")
             erased = await note(laptop, "Erased")
@@ -77,7 +77,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
             laptop.offset = 0
             await settle()
             assert titles(bruno) == titles(desk) == {"Open", "Sealed", "Forged", "Dated back"}
-            assert chiara.env.keys.author in b.social.people.view.near
+            assert chiara.env.keys.author in b.social.people.view.trust_network
 
             # A new friend meets the thief first. Later the thief's daemon may itself tell of the removal.
             async with dario.running() as d:
@@ -93,7 +93,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
             assert done.trusted == ("Bruno", "Chiara")
             await settle()
             assert titles(bruno) == titles(desk) == {"Open", "Sealed"}
-            assert chiara.env.keys.author not in b.social.people.view.near
+            assert chiara.env.keys.author not in b.social.people.view.trust_network
             assert not thief.network.sync.peers()
             with pytest.raises(ChannelError, match="removed by its owner"):
                 await dial(b, thief)
@@ -188,7 +188,7 @@ async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_pa
     async with desk.running() as a:
         async with bruno.running():
             await befriend(desk, bruno)
-        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.create("garden", CircleRequest(("Bruno",)))
         await join(laptop, desk)
         async with laptop.running() as thief:
             await settle()
@@ -214,7 +214,7 @@ async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path:
     async with desk.running() as a, bruno.running() as b, chiara.running():
         await befriend(desk, bruno)
         await befriend(chiara, bruno)
-        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.create("garden", CircleRequest(("Bruno",)))
         [garden], his = a.social.people.view.circles, await note(bruno, "His")
         await join(laptop, desk)
         async with laptop.running() as thief:
@@ -253,7 +253,7 @@ async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path)
     async with bruno.running() as b:
         async with laptop.running() as a:
             await befriend(laptop, bruno)
-            await a.social.circles.new("garden", CircleRequest((did_key(Person("Chiara").author),)))
+            await a.social.circles.create("garden", CircleRequest((did_key(Person("Chiara").author),)))
             await settle()
             assert state_is_kept(laptop, bruno)
             keys = keys_at(laptop)
@@ -310,7 +310,7 @@ async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
         ):
             with pytest.raises(DomainError, match=said):
                 await a.network.device_removal.remove_device(ref, request)
-            assert not a.social.people.view.removed
+            assert not a.social.people.view.removed_devices
         await a.network.device_removal.remove_device(device, RemoveDeviceRequest(words=words))
         assert [one.removed is not None for one in (await a.network.devices.devices()).devices] == [
             False,

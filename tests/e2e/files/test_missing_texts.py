@@ -66,7 +66,7 @@ async def test_a_peer_without_the_texts_is_left_alone_and_a_holder_is_asked_at_o
     async with ann.running() as daemon, friend.running():
         if has_mailbox:
             (tmp_path / "box").mkdir()
-            await daemon.social.circles.new("garden", CircleRequest())
+            await daemon.social.circles.create("garden", CircleRequest())
             await daemon.network.mailboxes.use("garden", str(tmp_path / "box"))
         await hand_over(ann)
         requests = count_requests(friend, monkeypatch)

@@ -59,7 +59,7 @@ async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(tm
         await friend.push(link, notes)
         await settle()
         assert len(complete(ann)) == len(texts)
-        assert ann.daemon.social.people.view.doubted
+        assert ann.daemon.social.people.view.doubted_authors
         assert friend.party.heard.blocks == []
         assert ann.env.store.changes.count(Topic.COMMITS) - before < 30
 

@@ -89,7 +89,7 @@ def by_name(inviter, made):
 
 
 async def link(anna):
-    await anna.daemon.social.circles.new("aero", CircleRequest())
+    await anna.daemon.social.circles.create("aero", CircleRequest())
     return JoinRequest(
         by_name(anna, await anna.daemon.network.invitations.invite(InviteRequest(circle="aero")))
     )

@@ -40,7 +40,7 @@ def test_an_inviter_who_returns_after_an_hour_is_joined_within_20_seconds(tmp_pa
 async def test_a_waiting_guest_asks_her_other_peers_ever_more_rarely(tmp_path, monkeypatch):
     admin, guest, friend = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with admin.running() as daemon:
-        await daemon.social.circles.new("aero", CircleRequest())
+        await daemon.social.circles.create("aero", CircleRequest())
         link = await daemon.network.invitations.invite(InviteRequest(circle="aero"))
     async with guest.running() as daemon, friend.running():
         await dial(daemon, friend.daemon)
@@ -62,7 +62,7 @@ def test_only_a_look_at_the_peer_list_hurries_the_search(tmp_path: Path, command
 async def test_the_browser_says_why_a_teams_link_leads_nowhere(tmp_path, browser, anna):
     bruno = Inside("Bruno", tmp_path)
     async with bruno.running():
-        await bruno.daemon.social.circles.new("aero", CircleRequest())
+        await bruno.daemon.social.circles.create("aero", CircleRequest())
         link = await bruno.daemon.network.invitations.invite(InviteRequest(circle="aero"))
     await anna.daemon.network.joins.join(JoinRequest(link.invitation))
     text = part_of((await browser.get("/circles"))[1], "main").text_content()

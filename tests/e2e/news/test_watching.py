@@ -164,7 +164,7 @@ async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_au
 @pytest.mark.slow
 async def test_a_watch_goes_along_to_other_readers_and_ends_with_erasure_or_leaving(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno), browser_of(bruno.daemon) as browser:
-        await anna.daemon.social.circles.new("board", CircleRequest(people=("Bruno",), team=CIRCLE))
+        await anna.daemon.social.circles.create("board", CircleRequest(people=("Bruno",), team=CIRCLE))
         pay, plan, code = [await write(anna, *one) for one in (("Pay", "hr"), ("Plan", "/"), ("Code", "/"))]
         await settle()
         assert "Watch this folder" in (await browser.get(f"/folder?circle={CIRCLE}&path=/hr"))[1]

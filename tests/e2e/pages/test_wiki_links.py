@@ -38,7 +38,7 @@ async def bruno(anna: Inside, tmp_path: Path) -> AsyncIterator[Inside]:
     person = Inside("Bruno", tmp_path)
     async with person.running():
         await befriend(anna, person)
-        await anna.daemon.social.circles.new("aero", CircleRequest((key(person),)))
+        await anna.daemon.social.circles.create("aero", CircleRequest((key(person),)))
         await settle()
         assert person.daemon.social.people.view.circles
         yield person
@@ -151,7 +151,7 @@ async def test_strangers_and_other_circles_stay_out(
     assert 'no page is called "Budget"' in (await write(anna, "Mine", "[[Budget]]", "public")).warnings[0]
     assert (await browser.get("/items/Budget"))[0] == 404
 
-    await bruno.daemon.social.circles.new("board", CircleRequest())
+    await bruno.daemon.social.circles.create("board", CircleRequest())
     await write(bruno, "Layoffs", to="board")
     await write(bruno, "Diary", to="private")
     await write(anna, "Diary", to="private")

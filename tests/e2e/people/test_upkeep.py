@@ -51,7 +51,7 @@ async def test_the_work_of_a_circle_stays_with_all_who_were_in_it(parting: str, 
     async with anna.running() as a, bruno.running() as b, xenia.running() as x:
         await befriend(anna, bruno)
         await befriend(anna, xenia)
-        await a.social.circles.new("team", CircleRequest(("Bruno", "Xenia")))
+        await a.social.circles.create("team", CircleRequest(("Bruno", "Xenia")))
         await settle()
         assert b.social.people.view.circles and x.social.people.view.circles
         page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
@@ -65,7 +65,7 @@ async def test_the_work_of_a_circle_stays_with_all_who_were_in_it(parting: str, 
         if parting == "remove":
             await a.social.circles.remove("team", CircleRequest(("Xenia",)))
             await settle()
-            assert not b.social.people.view.companions
+            assert not b.social.people.view.circle_only_people
         else:
             await (x.social.circles.leave if parting == "leave" else a.social.circles.delete)("team")
         await settle()
@@ -149,5 +149,5 @@ async def test_a_full_disk_first_loses_contents_that_can_be_fetched_again(tmp_pa
         await anna.config.set("max_disk", "16MiB")
         await keep_up(anna, days)
         whole = rows(anna, "SELECT author FROM payload JOIN record ON record.rowid = record WHERE complete")
-        assert whole == {(one,) for one in a.social.people.view.former}
+        assert whole == {(one,) for one in a.social.people.view.former_contacts}
         assert titles(anna) == {"Xenia", "Bruno"}

@@ -130,7 +130,7 @@ async def test_a_removed_member_counts_as_one_more_reader(tmp_path: Path, notes:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running() as a, bruno.running() as b:
         await befriend(anna, bruno)
-        await a.social.circles.new("team", CircleRequest(("Bruno",)))
+        await a.social.circles.create("team", CircleRequest(("Bruno",)))
         await settle()
         assert b.social.people.view.circles
         for title in ("Kale", "Leek"):

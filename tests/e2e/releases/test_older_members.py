@@ -31,7 +31,7 @@ def write(node: AnyNode, item: str, new: str, *readers: AnyNode) -> None:
 def test_a_member_on_the_last_release_stays_in_step_and_upgrades(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(older_members, "WARNING_REFUSED", 2)
+    monkeypatch.setattr(older_members, "REFUSAL_WARNING_THRESHOLD", 2)
     comparisons = Comparisons(monkeypatch)
     anna, nadia = InsideNode("Anna", tmp_path), InsideNode("Nadia", tmp_path)
     bruno = ReleasedNode("Bruno", tmp_path)

@@ -136,7 +136,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         # Texts of those who are trusted are fetched unasked.
         await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
         await settle()
-        assert daemon.social.people.view.doubted
+        assert daemon.social.people.view.doubted_authors
         assert await found_titles(daemon, "turbulence") == []
         assert await found_titles(daemon, "dough") == ["Bread"]
         assert await found_titles(daemon, "rolls") == ["Rolls"]
@@ -212,7 +212,7 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         unread = "SELECT 1 FROM unread_document"
         assert not ben.env.store.read_blocking(lambda db: db.execute(unread).fetchall())
         assert not ben.env.store.read_blocking(all_doubted_authors)
-        assert b.social.people.view.doubted == frozenset()
+        assert b.social.people.view.doubted_authors == frozenset()
         assert await found_titles(b, "vortices", peers=0) == ["Swirls"]
 
 

@@ -66,7 +66,7 @@ def invent(friend, records):
         ingest_many(db, [IncomingRecord(record) for record in records], now=env.now())
 
     run(env.store.write(store))
-    run(friend.inside.daemon.social.people.circles_changed(()))
+    run(friend.inside.daemon.social.people.on_circles_changed(()))
     settle(10)
 
 
@@ -324,7 +324,7 @@ def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_a
     assert ["config set give_leads false" in notice for notice in notices] == [True, False]
     anna.pkn("untrust", dora.id)
     run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
-    run(carla.inside.daemon.social.people.circles_changed(()))
+    run(carla.inside.daemon.social.people.on_circles_changed(()))
     publish(bea)
     publish(dora, KILN)
     assert found(anna, "autoclave") == [] and found(carla, "kiln") == ["Kiln"]
@@ -365,7 +365,7 @@ def test_a_terminal_asks_an_upgraded_home_once_but_stops_no_script(tmp_path, typ
     question = "Name your friends? [y/N]"
     with running(carla := InsideNode("Carla", tmp_path)):
         run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
-        run(carla.inside.daemon.social.people.circles_changed(()))
+        run(carla.inside.daemon.social.people.on_circles_changed(()))
         assert question not in on_terminal(carla, "status", typed="y", is_piped=True)
         assert question not in on_terminal(carla, "trust", did_key(Person("Bea").author), "--yes", typed="y")
         assert carla.pkn("status")["leads"]["gives"] is None

@@ -139,7 +139,7 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
 
 @pytest.mark.slow
 async def test_nothing_found_is_never_complete_between_joining_a_team_and_its_texts(daemon, tmp_path):
-    await daemon.social.circles.new("aero", CircleRequest())
+    await daemon.social.circles.create("aero", CircleRequest())
     # These words fill the sketch, so only the text has the last one.
     others = " ".join(map("".join, permutations("bcdfghk", 5))) + " "
     await daemon.library.items.publish(PublishRequest(text=f"# A\n\n{others * 3}zeppelin", audience="aero"))

@@ -91,11 +91,11 @@ async def test_any_admin_admits_by_a_link_of_the_founder_who_is_away(office: Off
 
 async def test_ending_the_links_names_an_admin_who_has_not_heard_of_it(office: Office) -> None:
     anna, bruno, *_ = office.people
-    assert (await circles(bruno).unlink("aero")).warnings == ("its links no longer work",)
+    assert (await circles(bruno).revoke_links("aero")).warnings == ("its links no longer work",)
     await invite(anna)
     await settle()
     await office.stop(anna)
-    _, said = (await circles(bruno).unlink("aero")).warnings
+    _, said = (await circles(bruno).revoke_links("aero")).warnings
     assert "Anna" in said and "may still admit guests" in said
 
 
@@ -107,8 +107,8 @@ async def test_a_single_admin_is_told_to_end_the_links_on_her_other_computer(tmp
         await office.start(laptop)
         await meet(laptop, anna)
         await settle()
-        assert "repeat this there" in (await circles(laptop).unlink("aero")).warnings[-1]
-        await circles(anna).unlink("aero")
+        assert "repeat this there" in (await circles(laptop).revoke_links("aero")).warnings[-1]
+        await circles(anna).revoke_links("aero")
         with pytest.raises(DomainError, match="has removed"):
             await join(dario, office.link)
 
@@ -119,7 +119,7 @@ async def test_links_end_for_all_admins_and_members_leave_without_the_founder(
     anna, bruno, chiara, dario = office.people
     with pytest.raises(DomainError, match="only an admin"):
         await invite(chiara)
-    await circles(bruno).unlink("aero")
+    await circles(bruno).revoke_links("aero")
     with pytest.raises(DomainError, match="has removed"):
         await join(dario, office.link)
     link = await invite(anna)
@@ -219,7 +219,7 @@ async def test_a_stolen_machine_of_the_founder_takes_only_the_thiefs_guests_alon
     assert sizes(laptop) == [3]
     stolen = anna.now()
     await join(dario, office.link)
-    await circles(anna).admin("aero", CircleRequest(("Dario",)))
+    await circles(anna).promote("aero", CircleRequest(("Dario",)))
     await settle()
     assert office.members(laptop) == set(office.people)
     request = RemoveDeviceRequest(since=stolen, force=True)
@@ -249,7 +249,7 @@ async def test_a_member_makes_a_key_without_an_admin_after_losing_a_machine(offi
     await meet(bruno, chiara)
     await settle()
     assert "Afterwards" in titles(bruno)
-    assert bruno.daemon.social.people.view.removed
+    assert bruno.daemon.social.people.view.removed_devices
     assert not can_open(laptop, chiara)
 
 

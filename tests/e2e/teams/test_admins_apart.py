@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
 from pknd.network.peers.network_watch import POLL_SECONDS
-from pknd.social.circles.rosters import take_rosters
+from pknd.social.circles.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.social.circles import epochs
 from tests.support import machines
@@ -60,7 +60,7 @@ async def test_rosters_of_a_machine_that_missed_the_second_admin_count(tmp_path:
         laptop = await laptop_of(office, anna)
         assert office.members(laptop) == {anna, bruno, chiara}
         await office.stop(laptop)
-        await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await circles(anna).promote("aero", CircleRequest(("Bruno",)))
         await settle()
         assert bruno.daemon.social.people.view.teams
         await office.stop(*office.people)
@@ -86,7 +86,7 @@ async def test_a_founder_restored_to_the_rosters_admits_again(tmp_path: Path, da
         shutil.copytree(anna.folder, tmp_path / "copy")
         await office.start(anna)
         await meet(anna, bruno)
-        await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await circles(anna).promote("aero", CircleRequest(("Bruno",)))
         await settle()
         assert bruno.daemon.social.people.view.teams
         await office.stop(anna, bruno, chiara)
@@ -142,7 +142,7 @@ async def test_a_removed_founder_cannot_move_the_past_into_another_circle(office
 
     given = [(one, ()) for one in await anna.env.store.write(rosters)]
     await office.stop(anna, chiara)
-    await bruno.env.store.write(lambda db: take_rosters(db, bruno.env, given))
+    await bruno.env.store.write(lambda db: ingest_rosters(db, bruno.env, given))
     await join(dario, await invite(bruno))
     await settle()
     assert "Handbook" in readable(dario)
@@ -171,7 +171,7 @@ async def test_a_thief_gains_nothing_by_a_clock_that_is_behind(office: Office) -
 async def test_an_admin_whose_clock_is_ahead_ends_the_links(office: Office) -> None:
     _, bruno, _, dario = office.people
     bruno.offset = 365 * DAY_MS
-    await circles(bruno).unlink("aero")
+    await circles(bruno).revoke_links("aero")
     # A daemon that notices the jump of its clock connects anew, and may tell Anna only then.
     await settle(2 * POLL_SECONDS)
     with pytest.raises(DomainError, match="has removed"):

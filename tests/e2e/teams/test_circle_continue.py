@@ -51,7 +51,7 @@ async def team(tmp_path: Path) -> AsyncIterator[Team]:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with AsyncExitStack() as annas, bruno.running(), chiara.running():
         a = await annas.enter_async_context(anna.running())
-        await a.social.circles.new("aero", CircleRequest())
+        await a.social.circles.create("aero", CircleRequest())
         page = await a.library.items.publish(
             PublishRequest(text="# Handbook", audience="aero", kind=Kind.PAGE)
         )
@@ -69,11 +69,11 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
 ) -> None:
     anna, bruno, chiara, page, annas = team
     with pytest.raises(DomainError, match="admin of aero is online"):
-        await bruno.daemon.social.circles.continue_("aero", CircleRequest())
+        await bruno.daemon.social.circles.continue_circle("aero", CircleRequest())
     await annas.aclose()
     await settle()
     assert [*bruno.daemon.network.channel.connections] == [chiara.env.keys.device]
-    continued = await bruno.daemon.social.circles.continue_("aero", CircleRequest())
+    continued = await bruno.daemon.social.circles.continue_circle("aero", CircleRequest())
     assert (continued.admin, [one.name for one in continued.members]) == (True, ["Chiara"])
     await write(bruno, "Plans", "aero")
     await write(chiara, "Meanwhile", "aero")
@@ -83,7 +83,7 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
     assert [one.code for one in await chiara.daemon.network.mirror.alerts()] == ["circle-continued"]
     assert (await aero(chiara)).owner.name == "Anna"
     with pytest.raises(DomainError, match="Bruno already continued"):
-        await chiara.daemon.social.circles.continue_("aero", CircleRequest())
+        await chiara.daemon.social.circles.continue_circle("aero", CircleRequest())
     with pytest.raises(DomainError, match=QUESTION):
         await chiara.daemon.social.circles.join("aero")
     with pytest.raises(DomainError, match=QUESTION):
@@ -129,13 +129,13 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
 
 async def test_removed_members_continue_a_circle_that_an_admin_has_emptied(team: Team) -> None:
     anna, bruno, chiara, _, _ = team
-    await anna.daemon.social.circles.admin("aero", CircleRequest(("Bruno",)))
+    await anna.daemon.social.circles.promote("aero", CircleRequest(("Bruno",)))
     await bruno.daemon.social.circles.remove("aero", CircleRequest(("Chiara", "Anna"), yes=True))
     await settle()
     assert size(anna) == size(chiara) == 0
     with pytest.raises(DomainError, match=r"dropped: Bruno.*stay out unless you name them too: Chiara"):
-        await anna.daemon.social.circles.continue_("aero", CircleRequest(ask=True))
-    await anna.daemon.social.circles.continue_("aero", CircleRequest((key(chiara),)))
+        await anna.daemon.social.circles.continue_circle("aero", CircleRequest(ask=True))
+    await anna.daemon.social.circles.continue_circle("aero", CircleRequest((key(chiara),)))
     await admit(anna, chiara, yes=True)
     await write(chiara, "Again", "aero")
     await settle()
@@ -149,7 +149,7 @@ async def test_a_removed_member_lures_nobody_out_of_a_sound_circle(team: Team) -
     await settle()
     assert size(bruno) == 0
     assert size(chiara) == 2
-    await bruno.daemon.social.circles.continue_("aero", YES)
+    await bruno.daemon.social.circles.continue_circle("aero", YES)
     await settle()
     assert is_offered(chiara)
     with pytest.raises(DomainError, match=r"added: Bruno; dropped: Anna"):
@@ -169,7 +169,7 @@ async def test_a_member_declines_comes_along_and_goes_back_and_gains_no_past(
         await anna.daemon.social.circles.add("aero", CircleRequest((key(dario),)))
         await settle()
         assert size(bruno) == size(dario) == 4
-        await bruno.daemon.social.circles.continue_("aero", YES)
+        await bruno.daemon.social.circles.continue_circle("aero", YES)
         await settle()
         assert is_offered(dario)
         await d.social.circles.leave((await aero(dario)).continuations[0].name)
@@ -194,9 +194,9 @@ async def test_joining_by_the_name_alone_prefers_the_circle_to_a_members_continu
         await anna.daemon.social.circles.add("aero", CircleRequest((key(dario),), past=True))
         await meet(dario, anna)
         await settle()
-        assert d.social.people.view.offered
+        assert d.social.people.view.joinable_circles
         assert size(bruno) == 4
-        await bruno.daemon.social.circles.continue_("aero", YES)
+        await bruno.daemon.social.circles.continue_circle("aero", YES)
         await meet(dario, bruno)
         await settle()
         assert is_offered(dario)
@@ -214,10 +214,10 @@ async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
         await settle()
         assert size(laptop) == 3
     await annas.aclose()
-    await chiara.daemon.social.circles.continue_("aero", YES)
+    await chiara.daemon.social.circles.continue_circle("aero", YES)
     async with nadia.running() as n:
         await admit(chiara, nadia)
-        await n.social.circles.continue_("aero", CircleRequest(("Chiara",), yes=True))
+        await n.social.circles.continue_circle("aero", CircleRequest(("Chiara",), yes=True))
         await admit(nadia, chiara, yes=True)
         await write(nadia, "Plans", "aero")
         await settle()

@@ -86,7 +86,7 @@ async def test_a_guests_second_machine_is_in_the_circle_and_finds_the_colleagues
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     laptop = another_machine(bruno)
     async with anna.running() as a:
-        await a.social.circles.new("aero", CircleRequest())
+        await a.social.circles.create("aero", CircleRequest())
         await write(anna, "Handbook", "aero")
         link = await a.network.invitations.invite(InviteRequest(circle="aero"))
         async with bruno.running() as b:

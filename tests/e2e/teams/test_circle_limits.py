@@ -15,8 +15,8 @@ from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.ids import DeviceId, did_key
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
-from pknd.social.circles.renewal import renew_circles
-from pknd.social.circles.rosters import take_rosters
+from pknd.social.circles.key_rotation import rotate_circle_keys
+from pknd.social.circles.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.records.lookup import records_of_kind
 from pknd.storage.store.social.circles import epochs_of
@@ -46,7 +46,7 @@ async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: 
             lambda db: sign_grants(db, bruno.env, epoch, members, earlier=[], extra={ROSTER_FIELD: roster})
         )
         assert (await c.network.sync.ingest_bundle([grant.block], grant.author)).added
-        assert not await chiara.env.store.write(lambda db: take_rosters(db, chiara.env, [(grant, [epoch])]))
+        assert not await chiara.env.store.write(lambda db: ingest_rosters(db, chiara.env, [(grant, [epoch])]))
         await note(anna, "After")
         await settle()
         assert titles(chiara) == {"Before", "His", "After"}
@@ -65,7 +65,7 @@ async def test_a_friend_gets_no_note_by_claiming_the_name_of_its_audience(tmp_pa
         await meet(anna, friend)
         await settle()
         assert a.social.people.view.petname(friend.env.keys.author) == "Family"
-        await f.social.circles.new("close", CircleRequest(("Anna",)))
+        await f.social.circles.create("close", CircleRequest(("Anna",)))
         await settle()
         assert a.social.people.view.circles
         for audience in ("family", "family/close"):
@@ -95,7 +95,7 @@ async def test_removals_of_invented_devices_begin_few_epochs(tmp_path: Path) -> 
             await a.social.people.trust(did_key(person.author), petname=None)
         assert [await epochs_after_removal(bruno, number) for number in range(8)] == [2, 3, 4, 5, 6, 6, 6, 6]
         assert await epochs_after_removal(chiara, 8) == 7
-        later = partial(renew_circles, env=replace(anna.env, now=lambda: anna.now() + 31 * 86_400_000))
+        later = partial(rotate_circle_keys, env=replace(anna.env, now=lambda: anna.now() + 31 * 86_400_000))
         assert await anna.env.store.write(later)
         assert not await anna.env.store.write(later)
 
@@ -104,11 +104,11 @@ async def test_the_past_of_a_circle_has_nothing_of_a_deleted_one_of_its_name(tmp
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running() as a, bruno.running():
         await befriend(anna, bruno)
-        await a.social.circles.new("garden", CircleRequest())
+        await a.social.circles.create("garden", CircleRequest())
         await note(anna, "Old", "garden")
         old = await key_of(a, *a.social.people.view.circles)
         await a.social.circles.delete("garden")
-        await a.social.circles.new("garden", CircleRequest())
+        await a.social.circles.create("garden", CircleRequest())
         await note(anna, "New", "garden")
         circle = await a.social.circles.add("garden", CircleRequest(("Bruno",), past=True))
         assert [one.past for one in circle.members] == [True]

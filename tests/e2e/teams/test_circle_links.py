@@ -53,7 +53,7 @@ async def team(tmp_path: Path) -> AsyncIterator[Team]:
     """Anna's circle, which Bruno has joined and Chiara has not."""
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with anna.running() as a, bruno.running(), chiara.running():
-        await a.social.circles.new("aero", CircleRequest())
+        await a.social.circles.create("aero", CircleRequest())
         await write(anna, "Handbook", "aero")
         await write(anna, "Diary", "trusted")
         link = await link_of(anna)
@@ -68,7 +68,7 @@ async def test_a_link_gives_the_past_and_names_and_no_trust(team: Team) -> None:
         assert joined.circle is not None
         assert (joined.circle.name, joined.circle.owner.name, joined.person) == ("aero", "Anna", None)
     assert (await chiara.daemon.social.settings.set("default_audience", "aero")).value == "aero"
-    await chiara.daemon.social.circles.new("aero", CircleRequest())
+    await chiara.daemon.social.circles.create("aero", CircleRequest())
     await write(chiara, "Wings")
     await settle()
     for one in (anna, bruno, chiara):
@@ -86,7 +86,7 @@ async def test_a_link_gives_the_past_and_names_and_no_trust(team: Team) -> None:
 async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(tmp_path: Path) -> None:
     anna, bruno, chiara, shy = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Shy"))
     async with anna.running() as a, shy.running() as s:
-        await a.social.circles.new("aero", CircleRequest())
+        await a.social.circles.create("aero", CircleRequest())
         link = await link_of(anna)
         await s.social.settings.set("reach", "relayed")
         await join(shy, link)
@@ -178,10 +178,10 @@ async def test_the_largest_roster_fits_into_a_grant_and_the_circle_outgrows_it(t
 
     def fill(db: sqlite3.Connection) -> None:
         for _ in range(65):
-            write_roster(db, anna.env, "aero", {}, begin=True)
+            write_roster(db, anna.env, "aero", {}, new_key=True)
         for group in (people[:50], people[50:]):
             names = {one.author: "n" * 32 for one in group}
-            grants = write_roster(db, anna.env, "aero", dict.fromkeys(names, 0), begin=True, names=names)
+            grants = write_roster(db, anna.env, "aero", dict.fromkeys(names, 0), new_key=True, names=names)
         # No device of theirs is known, so the grant has 8 boxes of 82 bytes.
         assert len(grants[-1].block) + (GRANT_BOXES - 8) * 82 <= RECORD_BYTES
 

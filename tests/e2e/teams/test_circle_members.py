@@ -49,7 +49,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
     async with anna.running() as a, bruno.running() as b, chiara.running() as c:
         await befriend(anna, bruno)
         await befriend(anna, chiara)
-        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.create("garden", CircleRequest(("Bruno",)))
         await note(anna, "Early", "garden")
         await a.social.circles.add("garden", CircleRequest(("Chiara",)))
         await note(anna, "Later", "garden")
@@ -95,7 +95,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         await a.social.people.block("Bruno")
         assert [one.name for one in (await a.social.circles.circle("garden")).members] == ["Chiara"]
         with pytest.raises(DomainError, match="already have a team"):
-            await a.social.circles.new("Garden", CircleRequest())
+            await a.social.circles.create("Garden", CircleRequest())
         with pytest.raises(DomainError, match="remove yourself"):
             await a.social.circles.remove("garden", CircleRequest(("me",)))
         await a.social.circles.delete("garden")
@@ -108,7 +108,7 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
     async with anna.running() as a, bruno.running() as b, chiara.running() as c:
         await befriend(anna, bruno)
         await befriend(anna, chiara)
-        await a.social.circles.new("garden", CircleRequest(("Bruno", "Chiara")))
+        await a.social.circles.create("garden", CircleRequest(("Bruno", "Chiara")))
         await settle()
         assert b.social.people.view.circles
         inside, outside = await note(bruno, "Inside", "garden"), await note(anna, "Outside", "public")
@@ -150,8 +150,8 @@ async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:
     async with bruno.running() as b:
         async with anna.running() as a:
             await befriend(anna, bruno)
-            await a.social.circles.new("garden", CircleRequest(("Bruno",)))
-            await b.social.circles.new("choir", CircleRequest(("Anna",)))
+            await a.social.circles.create("garden", CircleRequest(("Bruno",)))
+            await b.social.circles.create("choir", CircleRequest(("Anna",)))
             await settle()
             assert len(a.social.people.view.circles) == 2
             for audience in written:
@@ -191,7 +191,7 @@ async def test_a_friend_gets_no_note_by_naming_a_circle_like_its_audience(tmp_pa
 
     async with anna.running() as a, bruno.running() as b:
         await befriend(anna, bruno)
-        await b.social.circles.new("family", CircleRequest(("Anna",)))
+        await b.social.circles.create("family", CircleRequest(("Anna",)))
         await settle()
         assert a.social.people.view.circles
         for asked in (None, "trusted"):

@@ -17,7 +17,7 @@ from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.trust import quotas
 from pknd.network.contents import mirror
 from pknd.network.reach.holders import reach_holder
-from pknd.social.circles.holders import kept_files
+from pknd.social.circles.holders import list_shared_files
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.inside import Inside, until
@@ -43,7 +43,7 @@ async def add(owner: Inside, *people: Inside) -> None:
     for one in people:
         await one.daemon.social.people.trust(key(owner), petname=owner.name)
         await meet(one, owner)
-    act = social.circles.add if social.people.view.circles else social.circles.new
+    act = social.circles.add if social.people.view.circles else social.circles.create
     await act("aero", CircleRequest(tuple(map(key, people)), past=True))
     await settle()
     assert all(one.daemon.social.people.view.circles for one in people)
@@ -73,7 +73,9 @@ async def work(person: Inside) -> CircleWork:
 
 def holders(person: Inside) -> set[bytes]:
     view = person.daemon.social.people.view
-    files = person.env.store.read_blocking(lambda db: kept_files(db, view, view.circles, now=person.now()))
+    files = person.env.store.read_blocking(
+        lambda db: list_shared_files(db, view, view.circles, now=person.now())
+    )
     return {one for kept in files for one in kept.holders}
 
 
@@ -136,7 +138,7 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
             assert (await a.library.items.show(his, fetch=False, timeout_s=1)).title == "His"
             assert ("retraction", "Hers") in [(one.kind, one.title) for one in (await work(owner)).withheld]
             assert (await alerts(owner), await alerts(bruno)) == (["circle-withheld"], [])
-            await a.social.circles.accept("aero", CircleRequest((key(xenia),)))
+            await a.social.circles.accept_withheld("aero", CircleRequest((key(xenia),)))
             await settle()
             assert titles(owner) == titles(bruno) == {"Spoilt", "Late"}
             assert len(rows(owner, WHOLE)) == 3
@@ -146,7 +148,7 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
 async def test_a_file_gets_three_holders_and_again_after_a_removal(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:
-    await anna.daemon.social.circles.new("aero", CircleRequest())
+    await anna.daemon.social.circles.create("aero", CircleRequest())
     await file(anna, 200_000)
     await page(anna, "# Alone")
     assert {one.title for one in (await work(anna)).single} == {"Tunnel", "Alone"}

@@ -39,7 +39,7 @@ async def test_all_members_write_and_read_while_the_owner_sleeps_and_nobody_else
             for other in (a, b, c, d):
                 await dial(o, other)
             await settle()
-            made = await a.social.circles.new("garden", CircleRequest(tuple(map(key, (b, c, d, e)))))
+            made = await a.social.circles.create("garden", CircleRequest(tuple(map(key, (b, c, d, e)))))
             assert len(made.members) == 4
             note = PublishRequest(text="# Ledger\n\nwalnut", tags=("herbarium",), audience="garden")
             await a.library.items.publish(note)

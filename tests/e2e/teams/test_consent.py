@@ -10,7 +10,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import JoinRequest, JoinState
 from pkn_protocol.control.roles import RoleRequest
 from pknd.base.errors import DomainError
-from pknd.social.circles.roles import Roles
+from pknd.social.circles.roles import RoleCommands
 from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, readable, write
@@ -34,7 +34,7 @@ async def test_a_leaver_lacks_the_key_of_a_note_written_that_moment(tmp_path: Pa
         anna, bruno, chiara, _ = office.people
         await office.stop(bruno)
         # The admin's machine confirms a leave before it renews its view of people.
-        async with anna.daemon.social.people._reading:
+        async with anna.daemon.social.people._refresh_lock:
             await circles(chiara).leave("aero")
             await write(anna, "Meanwhile", "aero")
         await settle()
@@ -46,7 +46,7 @@ async def test_only_an_admin_brings_a_former_member_back(tmp_path: Path, is_team
     async with open_office(tmp_path, admin=is_team) as office:
         anna, bruno, chiara, dario = office.people
         if is_team:
-            await Roles(anna.env, anna.daemon.social.people, circles(anna)).set_role(
+            await RoleCommands(anna.env, anna.daemon.social.people, circles(anna)).set_role(
                 "aero", RoleRequest("Chiara", "reader")
             )
             await settle()
@@ -95,7 +95,7 @@ async def test_a_link_on_a_new_machine_moves_no_other_machine_unasked(tmp_path: 
         await machines.join(laptop, dario)
         await join(dario, office.link)
         await settle()
-        await circles(bruno).continue_("aero", CircleRequest(yes=True))
+        await circles(bruno).continue_circle("aero", CircleRequest(yes=True))
         await office.stop(anna, chiara, dario)
         await office.start(laptop)
         with pytest.raises(DomainError, match=r"Bruno.* continues aero.*your other computers follow"):

@@ -85,7 +85,7 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
     await write(dario, "Afterwards", "aero")
     await settle()
     assert not can_open(bruno, dario)
-    await circles(dario).continue_("aero", CircleRequest((key(chiara),), yes=True))
+    await circles(dario).continue_circle("aero", CircleRequest((key(chiara),), yes=True))
     await settle()
     said = await alerts(chiara)
     assert "Dario continues it" in said and "team continue" not in said
@@ -133,7 +133,7 @@ async def test_a_demoted_admin_forgets_what_he_removed_from_a_backup(office: Off
 async def test_a_third_admin_is_asked_who_comes_back(office: Office) -> None:
     anna, bruno, chiara, dario = office.people
     await join(dario, office.link)
-    await circles(anna).admin("aero", CircleRequest(("Chiara",), yes=True))
+    await circles(anna).promote("aero", CircleRequest(("Chiara",), yes=True))
     await settle()
     await office.stop(bruno, chiara)
     await remove(anna, "Bruno")

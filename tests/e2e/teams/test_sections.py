@@ -15,7 +15,7 @@ from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.work import ImportSummary
 from pknd.base.errors import DomainError
 from pknd.network.channel.connection import Connection
-from pknd.social.circles.team_pulls import Outcome
+from pknd.social.circles.team_pulls import PullResult
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
@@ -55,11 +55,11 @@ async def team(tmp_path: Path) -> AsyncIterator[list[Member]]:
             stack.push_async_callback(one.stop)
             await one.start()
         anna = people[0].daemon
-        await anna.social.circles.new("aero", CircleRequest())
+        await anna.social.circles.create("aero", CircleRequest())
         link = await anna.network.invitations.invite(InviteRequest(circle="aero"))
         for one in people[1:]:
             await one.daemon.network.joins.join(JoinRequest(link.invitation))
-        await anna.social.circles.admin("aero", CircleRequest(("Bruno",), yes=True))
+        await anna.social.circles.promote("aero", CircleRequest(("Bruno",), yes=True))
         await all_meet(*people)
         yield people
 
@@ -69,7 +69,7 @@ async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
     team: list[Member], tmp_path: Path
 ) -> None:
     anna, bruno, chiara, dario, elena = team
-    await anna.daemon.social.circles.new("board", CircleRequest(("Chiara", "Dario"), team="aero"))
+    await anna.daemon.social.circles.create("board", CircleRequest(("Chiara", "Dario"), team="aero"))
     await settle()
     minutes = await write(chiara, "Minutes", "board")
     await settle()
@@ -124,7 +124,7 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
 ) -> None:
     anna, bruno, chiara, dario, elena = team
     await elena.stop()
-    await bruno.daemon.social.circles.new("board", CircleRequest(("Chiara", "Dario"), team="aero"))
+    await bruno.daemon.social.circles.create("board", CircleRequest(("Chiara", "Dario"), team="aero"))
     with pytest.raises(DomainError, match="last admin of the section board"):
         await bruno.daemon.social.circles.leave("aero", YES)
     await settle()
@@ -146,8 +146,8 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     # His program ignores the team, and so never closes the section by itself.
     pull = bruno.daemon.network.changes._pull
 
-    async def pull_the_section(connection: Connection, circle: str, *, wanted: bool = False) -> Outcome:
-        return await pull(connection, circle, wanted=wanted) if circle.endswith("/board") else Outcome()
+    async def pull_the_section(connection: Connection, circle: str, *, wanted: bool = False) -> PullResult:
+        return await pull(connection, circle, wanted=wanted) if circle.endswith("/board") else PullResult()
 
     monkeypatch.setattr(bruno.daemon.network.changes, "_pull", pull_the_section)
     await bruno.daemon.social.circles.remove("board", CircleRequest(("Dario",), yes=True))
@@ -160,7 +160,7 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     assert "no other admin is left" in ((await shown(dario)).waiting or "")
     assert "circle-waiting" in [one.code for one in await dario.daemon.network.mirror.alerts() if one.next]
 
-    assert (await chiara.daemon.social.circles.continue_("board", YES)).team == "aero"
+    assert (await chiara.daemon.social.circles.continue_circle("board", YES)).team == "aero"
     await settle()
     await dario.daemon.social.circles.join("board", YES)
     await write(dario, "Afresh", "board")
@@ -171,7 +171,7 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
 @pytest.mark.slow
 async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Member]) -> None:
     anna, bruno, chiara, dario, elena = team
-    await anna.daemon.social.circles.new("board", CircleRequest(("Bruno", "Chiara"), team="aero"))
+    await anna.daemon.social.circles.create("board", CircleRequest(("Bruno", "Chiara"), team="aero"))
     await settle()
     brunos_key = bruno.env.keys.author
     await anna.stop()

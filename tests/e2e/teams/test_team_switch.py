@@ -33,14 +33,14 @@ async def test_members_who_get_no_changes_follow_the_founders_rosters(
         async with chiara.running() as c, dario.running() as d:
             for one in (bruno, chiara, dario):
                 await befriend(anna, one)
-            await a.social.circles.new("aero", CircleRequest(("Bruno", "Dario")))
+            await a.social.circles.create("aero", CircleRequest(("Bruno", "Dario")))
             await write(anna, "Early", "aero")
             await a.social.circles.add("aero", CircleRequest(("Chiara",)))
             await settle()
             assert "Early" in readable(dario)
             with pytest.raises(DomainError, match="too old"):
-                await a.social.circles.admin("aero", CircleRequest(("Dario",)))
-            shown = await a.social.circles.admin("aero", CircleRequest(("Bruno",)))
+                await a.social.circles.promote("aero", CircleRequest(("Dario",)))
+            shown = await a.social.circles.promote("aero", CircleRequest(("Bruno",)))
             assert {one.name for one in shown.outdated} == {"Chiara", "Dario"}
             await settle()
             assert is_admin(bruno)
@@ -68,8 +68,8 @@ async def test_changes_and_keys_survive_a_repair_or_come_back(tmp_path: Path, ta
     async with bruno.running():
         async with anna.running() as a:
             await befriend(anna, bruno)
-            await a.social.circles.new("aero", CircleRequest(("Bruno",)))
-            await a.social.circles.admin("aero", CircleRequest(("Bruno",)))
+            await a.social.circles.create("aero", CircleRequest(("Bruno",)))
+            await a.social.circles.promote("aero", CircleRequest(("Bruno",)))
             await settle()
             assert is_admin(bruno)
         with closing(sqlite3.connect(anna.folder / "pkn.db")) as db:

@@ -181,7 +181,7 @@ async def test_a_computer_that_a_fast_clock_removed_changes_no_members(tmp_path:
             await set_clocks(0, anna)
             await page(bruno, "# Rota\n")
             assert (
-                bruno.daemon.social.people.view.removed
+                bruno.daemon.social.people.view.removed_devices
                 and readable(anna) == {"Rota"}
                 and not readable(laptop)
             )
@@ -295,7 +295,7 @@ async def test_a_friend_passes_on_a_removal_from_the_future(tmp_path: Path) -> N
         async with carl.running():
             await meet(carl, bruno)
             await settle()
-            assert carl.daemon.social.people.view.removed == {(lost.author, lost.device)}
+            assert carl.daemon.social.people.view.removed_devices == {(lost.author, lost.device)}
 
 
 @pytest.mark.parametrize("act", ["set up", "made"])

@@ -19,7 +19,7 @@ HOUR = 3_600_000
 async def test_an_address_that_came_just_before_a_stop_is_dialled_after_it(tmp_path, monkeypatch):
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with anna.running():
-        await circles(anna).new("aero", CircleRequest())
+        await circles(anna).create("aero", CircleRequest())
         link = await invite(anna)
         async with chiara.running():
             await join(chiara, link)

@@ -340,7 +340,7 @@ def _people(router: Router, to: Services) -> None:
     bind = router.bind
     bind(people.PEOPLE, to.social.people.people)
     bind(people.PERSON, to.social.people.person)
-    bind(people.READABLE, to.social.people.readable)
+    bind(people.READABLE, to.social.people.summarise_readable)
     bind(readers.MAKE_PRIVATE, to.library.trusted_notes.make_private)
     bind(people.TRUST, lambda ref, asked: to.social.people.trust(ref, petname=asked.petname))
     bind(people.UNTRUST, to.social.people.untrust)
@@ -349,18 +349,18 @@ def _people(router: Router, to: Services) -> None:
     bind(people.VOUCH, lambda ref, asked: to.social.people.vouch(ref, withdraw=asked.withdraw))
     bind(circles.CIRCLES, to.social.circles.circles)
     bind(circles.CIRCLE, to.social.circles.circle)
-    bind(circles.NEW_CIRCLE, to.social.circles.new)
+    bind(circles.NEW_CIRCLE, to.social.circles.create)
     bind(circles.ADD_TO_CIRCLE, to.social.circles.add)
     bind(circles.REMOVE_FROM_CIRCLE, to.social.circles.remove)
-    bind(circles.NAME_ADMINS, to.social.circles.admin)
+    bind(circles.NAME_ADMINS, to.social.circles.promote)
     bind(roles.SET_ROLE, to.social.roles.set_role)
-    bind(circles.END_LINKS, to.social.circles.unlink)
-    bind(circles.ACCEPT_IN_CIRCLE, to.social.circles.accept)
+    bind(circles.END_LINKS, to.social.circles.revoke_links)
+    bind(circles.ACCEPT_IN_CIRCLE, to.social.circles.accept_withheld)
     bind(circles.DELETE_CIRCLE, to.social.circles.delete)
     bind(circles.LEAVE_CIRCLE, to.social.circles.leave)
     bind(circles.SET_SEARCHES, to.social.circles.set_searches)
     bind(circles.JOIN_CIRCLE, to.social.circles.join)
-    bind(circles.CONTINUE_CIRCLE, to.social.circles.continue_)
+    bind(circles.CONTINUE_CIRCLE, to.social.circles.continue_circle)
 
 
 def _network(router: Router, to: Services) -> None:

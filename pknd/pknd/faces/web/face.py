@@ -300,7 +300,7 @@ class Face:
     def left_teams(self) -> list[str]:
         """Name the teams and sections that the user is out of, as their pages do."""
         view = self.social.people.view
-        return [audience_label(view, one) for one in view.left]
+        return [audience_label(view, one) for one in view.left_circles]
 
     def may_remark(self, item: ItemDetail) -> bool:
         """Tell whether an item's view has forms for remarks. A sent note is discussed in its question."""
@@ -310,7 +310,7 @@ class Face:
     def only_in_teams(self) -> bool:
         """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
         view = self.social.people.view
-        return bool(view.circles.keys() - view.pairs.keys()) and not view.trusted
+        return bool(view.circles.keys() - view.teams_of_two.keys()) and not view.trusted
 
     def only_team(self) -> str | None:
         """Name the team of a user with one team and no friends. Its home is the user's home too."""
@@ -326,12 +326,12 @@ class Face:
         view = self.social.people.view
         return {
             audience_label(view, team): did_key(other) if other else None
-            for team, other in view.pairs.items()
+            for team, other in view.teams_of_two.items()
         }
 
     def is_contact(self, person: str) -> bool:
         """Tell whether an id is that of a friend, a colleague or a connection."""
-        steps = self.social.people.view.steps
+        steps = self.social.people.view.search_distances
         return person.startswith("did:") and any(did_key(key) == person for key in steps if steps[key] == 1)
 
     async def near(self) -> Near:
@@ -341,7 +341,7 @@ class Face:
     async def speakers(self, *, within_ms: int = 0) -> Near:
         """The same without these numbers, as they are now or were a moment ago."""
         if self._near is None or self.now() - self._near[0] > within_ms:
-            people = (await self.social.people.people(counted=False)).people
+            people = (await self.social.people.people(with_counts=False)).people
             self._near = self.now(), Near(people, self.pairs())
         return self._near[1]
 
@@ -355,7 +355,7 @@ class Face:
 
     async def circles(self, *, counted: bool = False) -> list[Circle]:
         """List the circles that the user is in. Counting their items reads an index of all."""
-        return [one for one in (await self.social.circles.circles(counted=counted)).circles if one.joined]
+        return [one for one in (await self.social.circles.circles(with_counts=counted)).circles if one.joined]
 
     async def writable_circles(self) -> list[Circle]:
         """List the circles to which the user can add items."""

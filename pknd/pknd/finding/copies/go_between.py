@@ -164,7 +164,7 @@ class GoBetween:
         view = self._people.view
         if asker not in view.neighbours and copy_of(db, item) and not is_shared(db, item, in_public=True):
             return []
-        authors = view.neighbours if asker in view.neighbours else view.near
+        authors = view.neighbours if asker in view.neighbours else view.trust_network
         if (current := current_version(db, item)) and current.record.author in view.leads:
             authors |= {current.record.author}
         records = item_records(db, item, authors)

@@ -194,7 +194,7 @@ def store_stranger_records(
     """Store verified records that sync does not bring, within a stranger's caps."""
 
     def caps_for(author: AuthorId) -> Caps:
-        if author in view.known:
+        if author in view.known_people:
             return Caps(SMALL_CAP_BYTES)
         # The summaries that sync brings of a lead must leave room for copies.
         return Caps(SMALL_CAP_BYTES, STRANGER_BYTES + (MAX_LEADS_BYTES if author in view.leads else 0))
@@ -207,7 +207,7 @@ def store_stranger_records(
         if record.author not in view.blocked and cap_check.try_admit(record)
     ]
     with without_floors(db, view.leads.keys() & {record.author for record in ordered}):
-        ingest_many(db, admitted, now=now, near=view.near)
+        ingest_many(db, admitted, now=now, near=view.trust_network)
 
 
 def is_worth_storing(
@@ -296,7 +296,7 @@ def _store_copy(
     obsolete = [
         version
         for version in absent
-        if version.record.author not in view.known and len(new_versions) > len(old_versions)
+        if version.record.author not in view.known_people and len(new_versions) > len(old_versions)
     ]
     if source.has_full_state:
         obsolete += [
@@ -318,7 +318,7 @@ def _store_copy(
     origin = trusted_copy if trusted_copy and not source.is_trusted else source
     put_copy(db, Copy(item, author, origin.supplier, origin.device, confirmed_at, opened, lapsed, far_ids))
     if len(new_versions) > 1:
-        refresh_item(db, item, view.near)
+        refresh_item(db, item, view.trust_network)
 
 
 def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
@@ -330,7 +330,7 @@ def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
 
 
 def _pack_far_ids(records: Sequence[Record], view: PeopleView) -> bytes:
-    return b"".join(sorted({record.id for record in records if record.author not in view.near}))
+    return b"".join(sorted({record.id for record in records if record.author not in view.trust_network}))
 
 
 def _far_supplied_records(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[StoredRecord]:
@@ -349,7 +349,7 @@ def _records_to_erase(
     db: sqlite3.Connection, item: Cid, source: CopySource, view: PeopleView
 ) -> list[StoredRecord]:
     """List the records that go on a supplier's word. Without the first version, no owner is proven."""
-    spared_authors = (view.known - {source.supplier}) | {view.me}
+    spared_authors = (view.known_people - {source.supplier}) | {view.me}
     pages = [
         version
         for version in stored_versions(db, item)

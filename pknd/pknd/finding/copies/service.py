@@ -191,10 +191,10 @@ class Copies:
         view, payload = self._people.view, body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
         if (connection := self._choose_next_hop(record, copy, None)) is None:
-            return f"it came through {view.called(copy.supplier)}, who is not connected" if copy else ""
+            return f"it came through {view.peer_label(copy.supplier)}, who is not connected" if copy else ""
         if payload is None or record.author in (view.me, connection.peer.author):
             return ""
-        name = view.called(connection.peer.author)
+        name = view.peer_label(connection.peer.author)
         if payload.size > MAX_RELAYED_BYTES:
             return f"{name} does not have it, and passes on at most {amounts.size(MAX_RELAYED_BYTES)}"
         reply = await self.request_content(record)

@@ -307,7 +307,7 @@ class NewsCollector:
     ) -> Reason | None:
         is_close = view.distance(arrival.author, arrival.audience) == 1
         is_near = is_close or arrival.author in (
-            view.steps if arrival.kind in ("question", "comment") else view.distances
+            view.search_distances if arrival.kind in ("question", "comment") else view.distances
         )
         remark_kind = arrival.kind if arrival.kind in REMARKS else ""
         if remark_kind and not is_near:
@@ -315,7 +315,7 @@ class NewsCollector:
             is_near = not relayers_of(db, arrival.rowid).isdisjoint(view.distances)
         stored = get_by_rowid(db, arrival.rowid) if remark_kind or arrival.has_mentions else None
         is_praise = remark_kind in ("rating", "share")
-        is_known = is_near or arrival.author in view.companions
+        is_known = is_near or arrival.author in view.circle_only_people
         facts = Arrival(
             own=arrival.author == view.me,
             trusted=is_close,

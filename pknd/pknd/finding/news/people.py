@@ -66,7 +66,7 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
     return tuple(
         _describe_member_change(view, change)
         for change in (*own_joins, *member_changes_after(db, after))
-        if change.circle not in view.offered and change.person not in view.blocked
+        if change.circle not in view.joinable_circles and change.person not in view.blocked
     )
 
 

@@ -66,5 +66,5 @@ class QuestionRechecker:
     def _is_news(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         view = self._people.view
         record = question.record
-        is_near = record.author in view.steps or view.distance(record.author, record.audience) == 1
+        is_near = record.author in view.search_distances or view.distance(record.author, record.audience) == 1
         return is_near and record.author != view.me and self._may_know(db, question)

@@ -26,7 +26,7 @@ from pknd.library.references import find_record
 from pknd.library.remarks.onward import is_enclosure_recipient
 from pknd.library.remarks.service import RemarkService, SignedEnclosure
 from pknd.network.wiring import NetworkWing
-from pknd.social.circles.team_membership import question
+from pknd.social.circles.team_membership import confirmation_error
 from pknd.social.trust.audiences import audience_label
 from pknd.social.wiring import SocialWing
 from pknd.storage.environment import Environment
@@ -87,7 +87,7 @@ class Introductions:
         if not request.yes:
             terms = _CONSENT_TEXT.format(addressee.name, view.name(addressee.person)[0])
             terms += f" Your name and words go to {addressee.comment_readers}. {addressee.delay_warning}"
-            raise question(terms.rstrip(" ."), "nothing was sent")
+            raise confirmation_error(terms.rstrip(" ."), "nothing was sent")
         try:
             async with self._offer_lock:
                 return await self._send_offer(ref, addressee, request.text or "Shall we connect?")
@@ -112,7 +112,7 @@ class Introductions:
             return name
 
         name = await store.write(reserve_team_name)
-        await self._social.circles.new(name, CircleRequest())
+        await self._social.circles.create(name, CircleRequest())
         link = await self._network.invitations.invite(InviteRequest(circle=name))
         text = (
             f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
@@ -138,7 +138,7 @@ class Introductions:
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:
             terms = _CONSENT_TEXT.format(name, self._social.people.view.name(offer.author)[0])
-            raise question(
+            raise confirmation_error(
                 f"{terms} {name} is the team's admin, and can add other people later."
                 " The question's readers see your name and that you accepted",
                 "nothing was sent",

@@ -24,7 +24,7 @@ from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.references import find_record
 from pknd.library.remarks.answer_notes import reason_cannot_keep
 from pknd.library.remarks.service import RemarkService
-from pknd.social.trust.audiences import readers_in_words
+from pknd.social.trust.audiences import describe_audience
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.conversations import has_ended, kept_notes, read_side
 from pknd.storage.store.records.lookup import StoredRecord
@@ -70,7 +70,7 @@ class KeptNotes:
             remark = await self._remarks.comment(
                 cid_text(plan.answer.post.comment_id), mark, extra_versions=signed_drafts
             )
-        readers = readers_in_words(self._publisher.people, audience)
+        readers = describe_audience(self._publisher.people, audience)
         notice = f"the note {body_of(note).title!r} is kept for {readers}"
         return replace(remark, warnings=(notice, *remark.warnings))
 

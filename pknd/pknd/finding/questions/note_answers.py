@@ -43,7 +43,7 @@ from pknd.library.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.library.remarks.onward import OtherSide, read_other_side
 from pknd.library.remarks.service import RemarkService, SignedEnclosure, check_no_secret
 from pknd.library.versions.authorship import is_own_work
-from pknd.social.trust.audiences import readers_in_words
+from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -181,7 +181,7 @@ class NoteAnswers:
         readers = [other_side.readers] if other_side else []
         if state.circle or not state.audience or state.owner == view.me:
             readers.append(
-                ("the team " if state.circle else "") + readers_in_words(view, state.audience or PUBLIC)
+                ("the team " if state.circle else "") + describe_audience(view, state.audience or PUBLIC)
             )
         name = other_side.name if other_side else public_name(view, person)
         delay_warning = (

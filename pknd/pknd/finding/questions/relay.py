@@ -40,7 +40,7 @@ from pknd.library.publishing.preconditions import (
 from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
-from pknd.social.trust.audiences import readers_in_words
+from pknd.social.trust.audiences import describe_audience
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import MAX_CONVERSATION_ITEMS, Topic
 from pknd.storage.store.records.conversations import copied_originals, question_of, read_carried_question
@@ -95,7 +95,13 @@ class Relay:
             await store.pause.wait()
             queue = store.changes.conversation_items
             view = self._publisher.people
-            people = (view.opinions, view.circles, view.due, view.left, view.removed)
+            people = (
+                view.opinions,
+                view.circles,
+                view.stale_members,
+                view.left_circles,
+                view.removed_devices,
+            )
             replan_all = people != planned_for or len(queue) == MAX_CONVERSATION_ITEMS
             planned_for = people
             touched = {Cid(queue.popleft()) for _ in range(len(queue))}
@@ -189,7 +195,7 @@ class Relay:
             )
         problem = (
             f"the note {body_of(note.record).title!r} was taken back, but your copy stays with"
-            f" {readers_in_words(view, audience)}, since you can no longer write there"
+            f" {describe_audience(view, audience)}, since you can no longer write there"
         )
         hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
         return _RelayPlan([], dependencies, alert=Alert("kept-note-stays", problem, hint))

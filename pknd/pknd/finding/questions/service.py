@@ -118,7 +118,7 @@ class Referrals:
 
     def _disclosure_notice(self, asker: AuthorId | None) -> str:
         view = self._publisher.people
-        if asker is None or view.steps.get(asker) != 1:
+        if asker is None or view.search_distances.get(asker) != 1:
             return ""
         return f"{view.name(asker)[0]} is told when you pass it on, but not to whom"
 
@@ -140,7 +140,7 @@ class Referrals:
             raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
         audience = find_audience(view, request.audience)
         person, is_team = only_member(audience), audience in view.circles and audience != record.audience
-        if not (is_team or (person and person != owner and view.steps.get(person) == 1)):
+        if not (is_team or (person and person != owner and view.search_distances.get(person) == 1)):
             message = f"a question cannot be passed on to {request.audience!r}"
             raise DomainError(ErrorCode.CONFLICT, message, "name one other friend, colleague or team")
         if is_team and not body_of(record).relays:

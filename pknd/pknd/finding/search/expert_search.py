@@ -200,7 +200,10 @@ class ExpertSearch:
     def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         """Tell whether a question is news: it is meant for the user, or they may answer it or pass it on."""
         view, record = self._people.view, question.record
-        is_close = view.distance(record.author, record.audience) == 1 or view.steps.get(record.author) == 1
+        is_close = (
+            view.distance(record.author, record.audience) == 1
+            or view.search_distances.get(record.author) == 1
+        )
         if is_close and (body_of(record).onward or referral_in(record) or only_member(record.audience or "")):
             return True
         if not is_close and _count_recent_questions(db, question, view) >= _MAX_FAR_QUESTIONS_PER_DAY:
@@ -333,7 +336,7 @@ def _describe_expert(
         distance=view.distances.get(author),
         circles=view.circles_with(author),
         former_circles=view.circles_left_by(author),
-        met_in=view.met_in.get(author, ()),
+        met_in=view.past_shared_circles.get(author, ()),
         score=score,
         matching=len(items),
         items=tuple(

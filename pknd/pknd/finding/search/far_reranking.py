@@ -76,7 +76,7 @@ class FarReranker:
         self._far_records = _list_far_records(state, view)
         # An author whose sketches lied may have false excerpts too.
         self._records_to_embed = [
-            record for record in self._far_records if record.author not in view.doubted
+            record for record in self._far_records if record.author not in view.doubted_authors
         ][:MAX_EMBEDDED_REMOTE_HITS]
 
     @property

@@ -16,7 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.audience_changes.earlier_copies import EarlierCopy, find_copies
 from pknd.library.publishing.typed_folders import checked_folder
-from pknd.social.circles.membership import find_own_circle
+from pknd.social.circles.membership import find_managed_circle
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import folder_setting_of, split_path
@@ -49,7 +49,7 @@ def plan_folder_move(
 
     Raise DomainError if it cannot be moved.
     """
-    source, target = find_own_circle(view, request.circle or "").id, find_audience(view, request.audience)
+    source, target = find_managed_circle(view, request.circle or "").id, find_audience(view, request.audience)
     if target not in view.circles or target == source:
         raise DomainError(ErrorCode.BAD_REQUEST, "a folder can only go to another team", "name one of yours")
     if request.kind is not None:

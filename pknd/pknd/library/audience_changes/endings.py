@@ -111,4 +111,4 @@ def plan_deletions(
 
 def warn_of_former_readers(db: sqlite3.Connection, people: PeopleView, plan: AudienceChangePlan) -> list[str]:
     readers = former_readers(db, people, [(item, state_of(db, item).audience) for item in plan.retracted])
-    return [f"former readers may still have the old copy: {people.listed(readers)}"] if readers else []
+    return [f"former readers may still have the old copy: {people.join_names(readers)}"] if readers else []

@@ -27,7 +27,7 @@ class TrustedNotes:
     async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
         """Make each item private. At the end, raise DomainError if any is still for trusted people."""
         trusted_filter = ItemFilter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
-        total, problem = (await self._people.readable()).items, ""
+        total, problem = (await self._people.summarise_readable()).items, ""
         versions = await self._env.store.read(lambda db: list_items(db, trusted_filter, limit=total))
         # A note takes its pictures along. The oldest goes first, so that lists keep their order.
         versions.sort(key=lambda version: (version.record.kind == "file", version.record.time))
@@ -39,7 +39,7 @@ class TrustedNotes:
                 )
             except DomainError as error:
                 problem = problem or f" ({error.message})"
-        if (remaining := await self._people.readable()).items:
+        if (remaining := await self._people.summarise_readable()).items:
             titles = ", ".join(map(repr, remaining.newest))
             message = f"people you trust can still read {count(remaining.items, 'note')}: {titles}{problem}"
             raise DomainError(

@@ -43,7 +43,7 @@ from pknd.library.sources.files import find_source_path
 from pknd.library.versions.editors import controls_item, is_admin, is_own, is_own_version
 from pknd.library.versions.item_text import load_versions, merged_text
 from pknd.social.circles.read_only import check_writer
-from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
+from pknd.social.trust.audiences import choose_audience, describe_audience, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -149,7 +149,10 @@ def plan_audience_change(
         find_audience(people, request.audience),
     )
     check_writer(people, new_audience)
-    kind, is_wider = ItemKind(request.kind or version.record.kind), widens(old_audience, new_audience, people)
+    kind, is_wider = (
+        ItemKind(request.kind or version.record.kind),
+        widens_audience(old_audience, new_audience, people),
+    )
     if kind != version.record.kind and not {kind, ItemKind(version.record.kind)} <= _TEXT_KINDS:
         raise DomainError(
             ErrorCode.CONFLICT, f"a {version.record.kind} cannot become a {kind} here", "edit it"
@@ -398,7 +401,7 @@ def _plan_attachments(
             attachment.is_standalone or attachment.audience != PRIVATE
         )
         stays = note.fate is OriginalFate.STAYS or is_needed
-        if not stays or widens(attachment.audience, new_audience, people):
+        if not stays or widens_audience(attachment.audience, new_audience, people):
             fate = OriginalFate.STAYS if stays else _decide_fate(db, attachment.stored, new_audience, people)
             attachments.append(
                 _plan_replacement(db, attachment.stored, new_audience, fate, is_attachment=True)
@@ -446,9 +449,12 @@ def _check_file_audience(
             raise DomainError(ErrorCode.CONFLICT, error.message, advice) from error
         return
     # The next import of the file would undo the change.
-    if file_audience is not None and audience_of(new_audience, file_audience, new_audience) != new_audience:
+    if (
+        file_audience is not None
+        and choose_audience(new_audience, file_audience, new_audience) != new_audience
+    ):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"its file {shown(path)} says that it is for {readers_in_words(people, file_audience)}",
+            f"its file {shown(path)} says that it is for {describe_audience(people, file_audience)}",
             "change that in the file first",
         )

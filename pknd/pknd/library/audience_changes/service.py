@@ -59,8 +59,8 @@ from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import excerpt_source_ids
 from pknd.library.versions.shown_text import fetch_for_display
 from pknd.library.versions.successors import find_replaced_ids, warn_of_concurrent_versions
-from pknd.social.circles.legacy.older_members import refusal_room
-from pknd.social.trust.audiences import check_widening, readers_in_words, widens
+from pknd.social.circles.legacy.older_members import remaining_erasures
+from pknd.social.trust.audiences import check_widening, describe_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -96,7 +96,9 @@ class AudienceChanger:
         plan, parsed = await self._prepare_plan(ref, request)
         _check_scope(plan, scopes)
         if plan.audience == plan.item.audience and plan.kind == plan.item.version.record.kind:
-            plan_lines = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
+            plan_lines = (
+                f"it is for {describe_audience(people, plan.audience)} already, so nothing changes",
+            )
             return ReadersChanged(
                 plan_lines,
                 await self._items.build_publish_reply(plan.item.version.record, (), unchanged=True),
@@ -196,11 +198,13 @@ class AudienceChanger:
             return replace(plan, preconditions=tuple(preconditions_of(db, plan)))
 
         plan = await store.read(read_plan)
-        if widens(plan.item.audience, plan.audience, people):
+        if widens_audience(plan.item.audience, plan.audience, people):
             await asyncio.to_thread(_check_text_secrets, text, plan.audience)
         for replaced in (plan.item, *plan.attachments):
             await self._require_content(replaced.version)
-            if widens(replaced.audience, plan.audience, people) and (replaced is not plan.item or not text):
+            if widens_audience(replaced.audience, plan.audience, people) and (
+                replaced is not plan.item or not text
+            ):
                 await store.read(partial(self._check_file_secrets, item=require_item_body(replaced.version)))
         if plan.annexes is not None:
             signed_versions = await store.read(
@@ -307,7 +311,7 @@ class AudienceChanger:
             if (
                 origin is None
                 or origin.record.author != people.me
-                or not widens(replaced.audience, plan.audience)
+                or not widens_audience(replaced.audience, plan.audience)
             ):
                 draft = draft.with_fields(derived_from=source, links=excerpt_source_ids(body))
         return draft.with_fields(was=(), handle=None) if replaced.fate is OriginalFate.STAYS else draft
@@ -356,7 +360,7 @@ def _check_erasure_limit(
     After too many erasures, members with a pkn older than 0.4 could no longer sync.
     """
     foreign_records = [record for record in erased_records(db, plans) if record.author != people.me]
-    room = refusal_room(db, people, foreign_records[0].audience or PUBLIC) if foreign_records else None
+    room = remaining_erasures(db, people, foreign_records[0].audience or PUBLIC) if foreign_records else None
     if room is not None and len(foreign_records) > room:
         raise DomainError(
             ErrorCode.TOO_MANY,

@@ -34,8 +34,8 @@ from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.library.remarks.signature_files import build_signature_file
 from pknd.library.sources.files import find_source_path
 from pknd.library.versions.suggestions import find_open_suggestions
-from pknd.social.circles.legacy.older_members import older_members, warn_of_undoing
-from pknd.social.trust.audiences import readers_in_words, widens
+from pknd.social.circles.legacy.older_members import erasure_undo_warnings, older_members
+from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -55,7 +55,7 @@ def describe_item_change(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int
 ) -> Iterator[str]:
     item = plan.item
-    old_readers = readers_in_words(people, item.audience)
+    old_readers = describe_audience(people, item.audience)
     title, is_copy = _format_titles([item.version]), item.fate is OriginalFate.STAYS
     new_readers = _audience_with_members(people, plan.audience)
     if is_copy:
@@ -99,7 +99,7 @@ def describe_item_change(
         yield (
             f"the new readers see your links to {_format_titles(plan.unreadable_links)}, but cannot open them"
         )
-    if widens(item.audience, plan.audience, people):
+    if widens_audience(item.audience, plan.audience, people):
         if plan.path not in (None, TOP):
             yield f'the new readers see the name of its folder, "{plan.path}"'
         if tags := require_item_body(item.version).tags:
@@ -121,7 +121,7 @@ def describe_folder_move(
     now: int,
 ) -> Iterator[str]:
     old_readers, new_readers = (
-        readers_in_words(people, folder.source),
+        describe_audience(people, folder.source),
         _audience_with_members(people, folder.target),
     )
     new_items = [plan.item for plan in plans if plan.base is None]
@@ -226,7 +226,7 @@ def summarise_change(
     records += (remark for cid in deleted - files for remark in all_remarks(db, cid))
     new_readers = {reader for plan in plans if plan.annexes for reader in plan.annexes.new_readers}
     for circle in sorted({state_of(db, cid).circle or "" for cid in deleted} & people.circles.keys()):
-        lines = (*lines, *warn_of_undoing(db, people, circle))
+        lines = (*lines, *erasure_undo_warnings(db, people, circle))
     return ReadersChanged(
         (
             *lines[:1],
@@ -277,7 +277,7 @@ def _describe_annexes(
         )
     if staying_annexes := [annex for _, annex_plan in annex_plans for annex in annex_plan.left_behind]:
         yield (
-            f"these files stay with {readers_in_words(people, annex_plans[0][0].audience)}: "
+            f"these files stay with {describe_audience(people, annex_plans[0][0].audience)}: "
             f"{_format_titles(staying_annexes)}"
         )
     for item, _ in annex_plans:
@@ -374,7 +374,7 @@ def _describe_suggestions(
 
 
 def _audience_with_members(people: PeopleView, audience: str) -> str:
-    name, members = readers_in_words(people, audience), _format_names(people, people.readers(audience))
+    name, members = describe_audience(people, audience), _format_names(people, people.readers(audience))
     return name if members in ("", name) else f"{name} ({members})"
 
 
@@ -413,7 +413,7 @@ def _describe_history_fate(
 ) -> Iterator[str]:
     item = plan.item
     if item.fate is OriginalFate.RETRACTED:
-        old_readers = readers_in_words(people, item.audience)
+        old_readers = describe_audience(people, item.audience)
         yield f"it is deleted for {old_readers}, with its history and ratings; copies saved elsewhere stay"
     lines = []
     if history_text := describe_history(db, plan.retracted, now, _annexed_remarks(db, [plan], now)):
@@ -423,7 +423,7 @@ def _describe_history_fate(
         cid, audience = version.record.item_id, version.record.audience or PUBLIC
         if cid not in plan.retracted and (history_text := describe_history(db, [cid], now)):
             lines.append(
-                f"{history_text} will stay behind, for {readers_in_words(people, audience)} as before"
+                f"{history_text} will stay behind, for {describe_audience(people, audience)} as before"
             )
     yield from lines if lines or plan.annexes else ["it has no old versions and no comments"]
 
@@ -452,7 +452,7 @@ def _describe_attachments(
         if replaced.fate is not OriginalFate.STAYS
     ]
     if separated_files := companions_left_behind(db, moving_versions):
-        old_readers = readers_in_words(people, separated_files[0].record.audience or PUBLIC)
+        old_readers = describe_audience(people, separated_files[0].record.audience or PUBLIC)
         yield (
             f"files with the same words that stay with {old_readers}, unless you move them too: "
             f"{_format_titles(separated_files)}"

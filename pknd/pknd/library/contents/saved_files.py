@@ -22,7 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import FingerprintIndex, fingerprint
 from pknd.library.contents.media_texts import open_content
-from pknd.social.trust.audiences import at_most, widens
+from pknd.social.trust.audiences import clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.backup.envelope import MAGIC
 from pknd.storage.store.records.lookup import stored_versions
@@ -122,11 +122,15 @@ class SavedFiles:
         )
         if not origins and not head.startswith(MAGIC) and not head.startswith(_CAR_HEADER, 1):
             return None
-        widest = at_most(PUBLIC, [audience for audience, _ in origins])
+        widest = clamp_audience(PUBLIC, [audience for audience, _ in origins])
         if source is None:
             return widest
         is_original = any(item == source.item for _, item in origins)
-        return None if is_original or widens(widest, audience_of_source(db, source) or PRIVATE) else widest
+        return (
+            None
+            if is_original or widens_audience(widest, audience_of_source(db, source) or PRIVATE)
+            else widest
+        )
 
 
 def _digest(first_bytes: bytes, size: int) -> str:

@@ -62,7 +62,7 @@ def describe_losses(db: sqlite3.Connection, records: Collection[Record], view: P
 
 def format_authors(records: Iterable[Record], view: PeopleView) -> str:
     people = {person for record in records for person in authors_of(record)}
-    return ", ".join(filter(None, ("you" if view.me in people else "", view.listed(people - {view.me}))))
+    return ", ".join(filter(None, ("you" if view.me in people else "", view.join_names(people - {view.me}))))
 
 
 def all_remarks(db: sqlite3.Connection, item: Cid) -> list[Record]:

@@ -337,7 +337,7 @@ def _plan_trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleV
         view,
         [version for version in versions if version.author == view.me and version.id in old_ids],
     )
-    other_authors = view.listed({version.author for version in versions} - {view.me})
+    other_authors = view.join_names({version.author for version in versions} - {view.me})
     loss = (
         f", and loses {count_losses(db, own_versions).words('old version')} of yours" if own_versions else ""
     )

@@ -45,8 +45,8 @@ from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVe
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
-from pknd.social.circles.read_only import only_reads
-from pknd.social.trust.audiences import audience_label, readers_in_words
+from pknd.social.circles.read_only import has_reader_role
+from pknd.social.trust.audiences import audience_label, describe_audience
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -262,7 +262,7 @@ class Retractor:
         )
         if attachment.new_audience is None:
             return make_outcome("retracted", "is deleted with its note")
-        readers = readers_in_words(self._people.view, attachment.new_audience)
+        readers = describe_audience(self._people.view, attachment.new_audience)
         if attachment.new_audience != attachment.audience:
             return make_outcome(
                 "narrowed", f"is for {readers} from now on, like the notes that still show it"
@@ -473,7 +473,7 @@ def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRec
     state = state_of(db, notice.record.item_id)
     return (
         notice.record.author == view.me
-        and not only_reads(view, state.circle)
+        and not has_reader_role(view, state.circle)
         and not has_other_authors(db, view, state)
         and not protected_versions(db, state, view)
     )

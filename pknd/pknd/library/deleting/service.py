@@ -63,8 +63,8 @@ from pknd.library.references import check_exact_title, exact_ref, find_record
 from pknd.library.remarks.answer_notes import warn_of_lost_notes, warn_of_remaining_referral
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.versions.editors import is_admin, is_own
-from pknd.social.circles.legacy.older_members import older_members, refusal_room, warn_of_undoing
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.legacy.older_members import erasure_undo_warnings, older_members, remaining_erasures
+from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -362,7 +362,7 @@ class DeletionService:
                 state = state_of(db, notice.record.item_id)
                 needs_no_admin = may_delete_alone(db, view, notice)
                 warning = _OLD_VERSIONS_WARNING.format(cid_text(state.item))
-                if only_reads(view, state.circle):
+                if has_reader_role(view, state.circle):
                     warnings.append(f"{warning}, because you may only read there")
                 elif item in erased and (needs_no_admin or is_admin(state, view)):
                     add(notice)
@@ -436,7 +436,7 @@ def _erases_too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[E
         plan.state.circle or "" for plan in plans for record in plan.dropped if record.author != view.me
     )
     return any(
-        (room := refusal_room(db, view, circle)) is not None and number > room
+        (room := remaining_erasures(db, view, circle)) is not None and number > room
         for circle, number in dropped.items()
     )
 
@@ -456,18 +456,19 @@ def _build_warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Er
         others_records = [
             record for plan in circle_plans for record in plan.dropped if record.author != view.me
         ]
-        outdated_members = view.listed(older_members(db, view, circle))
+        outdated_members = view.join_names(older_members(db, view, circle))
         if outdated_members and any(erasure.outcome is DeletionOutcome.TRASHED for erasure in circle_plans):
             warnings.append(f"members with a pkn older than 0.4 see no trash; that may be {outdated_members}")
         if any(erasure.raises_level or erasure.ended for erasure in circle_plans):
-            warnings += warn_of_undoing(db, view, circle)
+            warnings += erasure_undo_warnings(db, view, circle)
         if not others_records:
             continue
         if authors := {
             record.author for record in others_records if not is_recognised_part(record)
         } & view.members(circle):
             warnings.append(
-                f"a writer whose words go keeps them in a private note; that may be {view.listed(authors)}"
+                "a writer whose words go keeps them in a private note; that may be "
+                f"{view.join_names(authors)}"
             )
         if outdated_members:
             warnings.append(
@@ -475,7 +476,7 @@ def _build_warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Er
                 f"{outdated_members}"
             )
         if former := view.former_members(circle):
-            warnings.append(f"former members may keep a copy: {view.listed(former)}")
+            warnings.append(f"former members may keep a copy: {view.join_names(former)}")
     is_erasure = any(
         erasure.outcome in (DeletionOutcome.ERASED, DeletionOutcome.CLEANED) for erasure in plans
     )

@@ -65,7 +65,7 @@ class WordSearch:
         self._words = WordMatcher(request.words or "", inside=request.inside_words)
         circle = find_circle(view, request.circle or "")
         if view.me not in circle.admins:
-            admins = view.listed(circle.admins) or "for one"
+            admins = view.join_names(circle.admins) or "for one"
             raise DomainError(
                 ErrorCode.NOT_YOURS,
                 f"only an admin of {circle.name} can erase words",

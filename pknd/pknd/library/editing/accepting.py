@@ -40,7 +40,7 @@ from pknd.library.versions.suggestions import (
 from pknd.library.versions.texts import check_no_conflict_marks, compare_in_thread
 from pknd.network.sync.service import Sync
 from pknd.social.circles.read_only import check_writer
-from pknd.social.people.future_records import future_items
+from pknd.social.people.future_records import future_dated_items
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -165,7 +165,7 @@ class SuggestionDecider:
         )
         checked_pages = {Cid(item): (count, last) for item, count, last in rows}
         # A version from the future is about to be signed again. An edit on it meanwhile would lose its base.
-        future_dated = future_items(db, self._env, self._env.now()) if checked_pages else []
+        future_dated = future_dated_items(db, self._env, self._env.now()) if checked_pages else []
         pending_edits = [
             suggestion.record
             for item in checked_pages

@@ -34,7 +34,7 @@ from pknd.library.references import find_previous_version
 from pknd.library.sources.files import digest_of_file
 from pknd.library.versions.item_text import merged_text
 from pknd.library.versions.successors import order_replaced_ids
-from pknd.social.trust.audiences import widens
+from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -56,7 +56,7 @@ def loses_readers(old_audience: str, new_audience: str, people: PeopleView) -> b
     """
     if old_audience == TRUSTED and name_in(new_audience) is not None and people.trusted:
         return not people.trusted <= people.readers(new_audience)
-    return widens(new_audience, old_audience, people)
+    return widens_audience(new_audience, old_audience, people)
 
 
 def require_item_body(version: StoredRecord) -> Item:

@@ -17,8 +17,14 @@ from pknd.formats.capture.notes.titles import title_from
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.versions.editors import is_own_version
-from pknd.social.circles.read_only import check_writer, only_reads
-from pknd.social.trust.audiences import audience_label, audience_of, check_widening, readers_in_words, widens
+from pknd.social.circles.read_only import check_writer, has_reader_role
+from pknd.social.trust.audiences import (
+    audience_label,
+    check_widening,
+    choose_audience,
+    describe_audience,
+    widens_audience,
+)
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
@@ -71,9 +77,9 @@ def draft_cutting(
     )
     original_audience, item = original.record.audience or PUBLIC, original.record.body
     check_widening(
-        people, "this text", original_audience, audience, confirmed=request.widen, or_else=_OLD_CLIENT_HINT
+        people, "this text", original_audience, audience, confirmed=request.widen, advice=_OLD_CLIENT_HINT
     )
-    if isinstance(item, Item) and not widens(original_audience, audience, people):
+    if isinstance(item, Item) and not widens_audience(original_audience, audience, people):
         parsed = replace(parsed, title=parsed.title or item.title, tags=parsed.tags or item.tags)
     else:
         # The user confirmed the wider audience for the excerpt only, not for the item's title and tags.
@@ -95,26 +101,26 @@ def _choose_audience(
 ) -> tuple[str, tuple[str, ...]]:
     record, original_audience = original.record, original.record.audience or PUBLIC
     if original_audience == PUBLIC:
-        return audience_of(requested, parsed.audience, default_audience), ()
+        return choose_audience(requested, parsed.audience, default_audience), ()
     is_own = is_own_version(state, record, people.me)
     # The user's item may itself be a cutting of another person's text.
     may_widen = is_own and isinstance(record.body, Item) and record.body.derived_from is None
     usual_audience = original_audience if is_own else PRIVATE
-    audience = audience_of(requested, parsed.audience, usual_audience)
+    audience = choose_audience(requested, parsed.audience, usual_audience)
     # A team has the same readers whoever writes for it, which `trusted` has not.
     is_of_team = name_in(original_audience) is not None and original_audience in people.circles
     if is_of_team and audience == original_audience:
         check_writer(people, original_audience)
         return audience, ()
-    if not may_widen and widens(usual_audience, audience):
+    if not may_widen and widens_audience(usual_audience, audience):
         hint = "a private copy is possible"
         if (is_own and original_audience != PRIVATE) or (
-            is_of_team and not only_reads(people, original_audience)
+            is_of_team and not has_reader_role(people, original_audience)
         ):
             hint += f", or one for {audience_label(people, original_audience)}"
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"the original is not public, and a copy for {readers_in_words(people, audience)} "
+            f"the original is not public, and a copy for {describe_audience(people, audience)} "
             "would show its author's words to others",
             hint,
         )

@@ -51,7 +51,7 @@ from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import snapshot_file
 from pknd.library.sources.publish import PublishInput, UnchangedItem, apply_request_fields, plan_publication
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
@@ -174,7 +174,7 @@ class DocumentConverter:
         In a circle, any writer may. Elsewhere only the file's author may (`is_own`).
         """
         people = self._publisher.people
-        return not only_reads(people, audience) if audience in people.circles else is_own
+        return not has_reader_role(people, audience) if audience in people.circles else is_own
 
     async def convert_stored_file(self, ref: str, link_targets: Mapping[str, str]) -> ConversionResult:
         """Publish the stored file `ref` as a page for the same readers, or reuse one made from it before.

@@ -156,7 +156,7 @@ def _warn_of_overwriting(
     item = version.record.item_id
     if not (missed_changes := store.read_blocking(lambda db: versions_since_saved(db, item, view.me))):
         return ()
-    names = view.listed({change.author for change in missed_changes}, " and ")
+    names = view.join_names({change.author for change in missed_changes}, " and ")
     warning = f"{names} changed it after you got it as a file, and your version replaces that change"
     return (Notice(warning, NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})),)
 

@@ -22,7 +22,7 @@ from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import folder_setting_of
 from pknd.storage.store.records.states import state_of
@@ -61,7 +61,7 @@ def reason_not_movable(state: ItemState, view: PeopleView) -> str | None:
     """Say why the user cannot move an item; None if they can."""
     if state.circle is not None and state.circle not in view.circles:
         return "you are no longer in its team"
-    if only_reads(view, state.circle):
+    if has_reader_role(view, state.circle):
         return "you are a reader in its team"
     if may_edit(state, view):
         return None

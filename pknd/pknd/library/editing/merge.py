@@ -30,7 +30,7 @@ from pknd.library.references import exact_ref, find_item, find_record
 from pknd.library.versions.editors import check_may_edit, check_not_late
 from pknd.library.versions.item_text import load_versions, read_merged_text
 from pknd.library.versions.successors import find_replaced_ids, kind_after_edit
-from pknd.social.trust.audiences import widens
+from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -230,7 +230,7 @@ def _check_readers(target_version: StoredRecord, other: StoredRecord, me: Author
     is_same_team = audience == target and name_in(target) is not None
     if audience == PUBLIC or target == PRIVATE or is_same_team:
         return
-    if other.record.author != me or widens(audience, target):
+    if other.record.author != me or widens_audience(audience, target):
         raise DomainError(
             ErrorCode.CONFLICT,
             f"{getattr(other.record.body, 'title', '')!r} is for fewer people than the original",

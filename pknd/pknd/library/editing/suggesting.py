@@ -40,7 +40,7 @@ from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current_text, fetch_merged_text
 from pknd.library.versions.successors import find_versions_by_id
 from pknd.library.versions.suggestions import apply_edits, edits_sent_by
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -67,7 +67,7 @@ async def send_suggestion(
     Raises DomainError if the item is the user's own or not a text, or the change is empty or too large.
     """
     store, view, item = env.store, publisher.people, version.record.item_id
-    if is_own(state, view.me) and not only_reads(view, state.circle):
+    if is_own(state, view.me) and not has_reader_role(view, state.circle):
         raise DomainError(ErrorCode.CONFLICT, "this text is your own", "edit it instead")
     _check_request(request)
     base_refs = [ref for ref in request.shown or (request.base,) if ref]

@@ -37,7 +37,7 @@ from pknd.library.deleting.plans import has_other_authors
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import local_hrefs, outermost_folders, vault_of
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
-from pknd.social.trust.audiences import readers_in_words, widens
+from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -136,7 +136,7 @@ class MisreadItemAlerts:
                     if leak_kind == _LeakKind.TAG
                     else "only notes for fewer people show it"
                 )
-                readers = readers_in_words(people, stored.record.audience or PUBLIC)
+                readers = describe_audience(people, stored.record.audience or PUBLIC)
                 state = state_of(db, item)
                 # The file of a left item has become a private item already.
                 can_move = state.heads and not (
@@ -234,9 +234,9 @@ class _LeakScan:
 
     def _is_shared_too_widely(self, db: sqlite3.Connection, file: StoredRecord, audiences: set[str]) -> bool:
         audience = file.record.audience or PUBLIC
-        return all(widens(intended, audience) for intended in audiences) and all(
+        return all(widens_audience(intended, audience) for intended in audiences) and all(
             (note.record.item_id, _LeakKind.TAG) in self.leaks
-            or widens(note.record.audience or PUBLIC, audience)
+            or widens_audience(note.record.audience or PUBLIC, audience)
             for note in backlinks(db, file.record.item_id, limit=_MAX_LINKING_NOTES)
         )
 

@@ -114,7 +114,7 @@ class LinkCache:
                 cid_text(record.item_id),
                 body.title,
                 stranger=view.distance(record.author, record.audience) is None
-                and record.audience not in view.left,
+                and record.audience not in view.left_circles,
                 author=did_key(record.author),
             )
             for record, body in _load_items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])

@@ -13,7 +13,7 @@ from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.at_signs import NAME_END, at_signs
-from pknd.social.trust.member_names import folded
+from pknd.social.trust.member_names import normalise_name
 from pknd.social.trust.view import PeopleView
 
 KEY_SUFFIX_CHARS = 6
@@ -54,10 +54,10 @@ class MentionIndex:
         )
         for person in people:
             for name in (self.public_name(person), view.names.get(person)):
-                if folded_name := folded(name or ""):
+                if folded_name := normalise_name(name or ""):
                     self._by_full_name[folded_name].add(person)
                     self._by_first_name[folded_name.partition(" ")[0]].add(person)
-            self._by_petname[folded(view.name(person)[0])].add(person)
+            self._by_petname[normalise_name(view.name(person)[0])].add(person)
 
     def public_name(self, person: AuthorId) -> str:
         """Return the name by which others know a person, never the user's private nickname for them."""
@@ -67,12 +67,14 @@ class MentionIndex:
     def format_mention(self, person: AuthorId) -> str:
         """Return the `@Name` that mentions this person. A shared name gets a suffix: `@Anna#x7Kq2b`."""
         name = self.public_name(person)
-        is_unique = self._find_people(folded(name)) == (person,)
+        is_unique = self._find_people(normalise_name(name)) == (person,)
         return f"@{name}" if is_unique else f"@{name}#{did_key(person)[-KEY_SUFFIX_CHARS:]}"
 
     def find_similar(self, mention: str) -> AuthorId | None:
         """Find the person whom a mistyped name may mean."""
-        similar_names = get_close_matches(folded(mention[1:]), self._by_first_name, 1, _MIN_SIMILARITY)
+        similar_names = get_close_matches(
+            normalise_name(mention[1:]), self._by_first_name, 1, _MIN_SIMILARITY
+        )
         return self._find_people(similar_names[0])[0] if similar_names else None
 
     def find_mentions(self, text: str) -> Iterator[MentionMatch]:
@@ -87,7 +89,7 @@ class MentionIndex:
 
     def _match_longest_name(self, start: int, rest: str) -> MentionMatch | None:
         for end in reversed([match.start() for match in _NAME_END_PATTERN.finditer(rest)]):
-            name = folded(rest[:end])
+            name = normalise_name(rest[:end])
             people = self._find_people(name)
             if people and (key := _KEY_SUFFIX.match(rest, end)):
                 person = self._by_key_suffix.get(key[1])
@@ -101,7 +103,7 @@ class MentionIndex:
         ranks = {
             person: (
                 person in self._readers,
-                person in view.trusted or person in view.writers or person == view.me,
+                person in view.trusted or person in view.all_time_colleagues or person == view.me,
                 person in full_matches,
                 person != view.me,
             )

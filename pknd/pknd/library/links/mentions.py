@@ -19,7 +19,7 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.links.mention_names import MentionIndex, MentionMatch
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience
-from pknd.social.trust.member_names import folded
+from pknd.social.trust.member_names import normalise_name
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -73,7 +73,7 @@ def readers_of_item(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Ment
 
 
 def _build_index(view: PeopleView, readers: MentionAudience) -> MentionIndex:
-    people = (view.neighbours | view.writers | readers.known_readers) - view.blocked
+    people = (view.neighbours | view.all_time_colleagues | readers.known_readers) - view.blocked
     return MentionIndex(view, people, readers.audience, readers.known_readers)
 
 
@@ -207,7 +207,7 @@ class Mentions:
 
     async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[MentionCompletion]:
         """Suggest people to mention whose name has a word that starts with `typed`. Readers come first."""
-        view, word_prefix = self._people.view, " " + folded(typed.removeprefix("@"))
+        view, word_prefix = self._people.view, " " + normalise_name(typed.removeprefix("@"))
 
         def work(db: sqlite3.Connection) -> list[MentionCompletion]:
             readers = self._find_readers(db, to, item)
@@ -220,7 +220,7 @@ class Mentions:
                     person,
                 )
                 for person in (view.neighbours | readers.known_readers) - view.blocked - {view.me}
-                if word_prefix in " " + folded(f"{view.name(person)[0]} {index.public_name(person)}")
+                if word_prefix in " " + normalise_name(f"{view.name(person)[0]} {index.public_name(person)}")
             )
             unreadable_hint = "may not be able to read this" if readers.trusted_by else "cannot read this"
             completions = []

@@ -20,7 +20,7 @@ from pknd.library.links.targets import local_hrefs
 from pknd.library.links.titles import LinkOrigin, TitleResolver, link_origin_of
 from pknd.library.links.warnings import link_warnings
 from pknd.library.references import find_item
-from pknd.social.trust.audiences import find_audience, readers_in_words
+from pknd.social.trust.audiences import describe_audience, find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
@@ -81,7 +81,7 @@ class LinkService:
                     path = state_of(db, record.item_id).path or TOP
                     name, is_claimed = view.name(record.author)
                     author_label = "" if record.author == view.me else f"“{name}”" if is_claimed else name
-                    readers = f"for {readers_in_words(view, record.audience or PUBLIC)}"
+                    readers = f"for {describe_audience(view, record.audience or PUBLIC)}"
                     detail = " · ".join(filter(None, (path.strip("/"), author_label, readers)))
                     link = _shortest_link(record.item_id, record.body.title, path, titles)
                     completions.append(Completion(record.body.title, detail, link))

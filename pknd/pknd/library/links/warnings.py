@@ -17,7 +17,7 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.tables import comment_targets, targets_in
 from pknd.library.links.targets import hrefs_of
 from pknd.library.links.titles import LinkOrigin, is_file_link, link_origin_of, name_in_link
-from pknd.social.trust.audiences import readers_in_words, widens
+from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
@@ -106,9 +106,9 @@ def _describe_narrower_readers(view: PeopleView, origin: LinkOrigin, target: Ite
             return None
         name = view.name(owner)[0]
         return f"people whom {name} trusts" if audience == TRUSTED else f"{name} and you"
-    if are_readers_known and not widens(audience, origin.audience, view):
+    if are_readers_known and not widens_audience(audience, origin.audience, view):
         return None
-    return "people whom you trust" if audience == TRUSTED else readers_in_words(view, audience)
+    return "people whom you trust" if audience == TRUSTED else describe_audience(view, audience)
 
 
 def _quote_names(names: Sequence[str]) -> str:

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.library.publishing.preconditions import Precondition, no_new_links, same_heads
-from pknd.social.trust.audiences import at_most, widens
+from pknd.social.trust.audiences import clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.links import LINKS_TO_ITEM, linked_ids
@@ -149,10 +149,10 @@ def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[StoredRecord]:
 
 def _narrow_audience(audience: str, note_audiences: Collection[str], people: PeopleView) -> str:
     """Restrict an attached file's audience to the people who can read the notes that embed the file."""
-    narrower = at_most(audience, note_audiences)
-    serves_all = not any(widens(narrower, note_audience, people) for note_audience in note_audiences)
+    narrower = clamp_audience(audience, note_audiences)
+    serves_all = not any(widens_audience(narrower, note_audience, people) for note_audience in note_audiences)
     # `note_audiences` has those notes' audiences. Change nothing if no smaller audience covers them all.
-    return narrower if serves_all and not widens(audience, narrower, people) else audience
+    return narrower if serves_all and not widens_audience(audience, narrower, people) else audience
 
 
 def _attached_files(

@@ -31,11 +31,11 @@ from pknd.library.publishing.preconditions import Precondition
 from pknd.library.versions.editors import check_may_edit
 from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.read_only import check_writer
-from pknd.social.circles.section_checks import check_not_waiting, waiting_words
+from pknd.social.circles.section_checks import check_section_writable, stale_members_message
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.former_readers import earlier_keys, key_holders
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC, current_epoch
-from pknd.social.trust.view import PeopleView, is_in
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, ensure_current_key
+from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import is_stored_item, needs_writer_role
 from pknd.storage.store.records.ingest import IngestOutcome, IngestStatus, ingest, scope_of
@@ -152,7 +152,7 @@ class Gate:
         """The records to announce after the commit."""
         self.has_changed_team = False
         # An earlier write may share the transaction.
-        refresh_stale_items(db, view.near)
+        refresh_stale_items(db, view.trust_network)
 
     def admit(
         self, record: Record, preconditions: Iterable[Precondition], *, needs_admin: bool = False
@@ -191,9 +191,13 @@ class Gate:
         if record.kind == DROP:
             self._copy_borrowed_content(record)
         db, now, wire_record = self._db, self._env.now(), self.seal(record, readers_of)
-        keys = earlier_keys(db, record, but=scope_of(wire_record)) if use_older_keys else []
+        keys = earlier_keys(db, record, except_tag=scope_of(wire_record)) if use_older_keys else []
         outcome = ingest(
-            db, wire_record, now=now, inner=None if wire_record is record else record, near=self._view.near
+            db,
+            wire_record,
+            now=now,
+            inner=None if wire_record is record else record,
+            near=self._view.trust_network,
         )
         for copy in (self._seal_with_key(record, key) for key in keys):
             if ingest(db, copy, now=now, inner=record).status is IngestStatus.ADDED:
@@ -264,7 +268,7 @@ class Gate:
         if audience not in self._views:
             db, view, circles = self._db, self._view, dict(self._view.circles)
             circle = known_circle(db, audience) if circles.pop(audience, None) else None
-            if circle is not None and view.me in circle.people and is_in(db, view.me, circle):
+            if circle is not None and view.me in circle.people and is_participant(db, view.me, circle):
                 circles[audience] = circle
             self._views[audience] = replace(view, circles=circles)
         return self._views[audience]
@@ -278,7 +282,7 @@ class Gate:
         return self._keys[audience]
 
     def _own_audience_key(self, audience: str) -> EpochKey:
-        key, grants = current_epoch(self._db, self._env, audience, self._view.readers(audience))
+        key, grants = ensure_current_key(self._db, self._env, audience, self._view.readers(audience))
         self.to_announce += grants if audience != PRIVATE else ()
         return key
 
@@ -289,8 +293,8 @@ class Gate:
             if members is None or (key := members.last_key(db)) is None:
                 raise _not_a_member(audience)
         elif (key := writing_key(db, view, audience)) is None:
-            check_not_waiting(db, view, audience)
-            key, self.has_changed_team = TeamWriter(db, self._env, audience).key(), True
+            check_section_writable(db, view, audience)
+            key, self.has_changed_team = TeamWriter(db, self._env, audience).ensure_key(), True
         return key
 
 
@@ -298,8 +302,8 @@ def check_writable(view: PeopleView, audience: str) -> None:
     """Refuse a version that the gate would refuse, before other records are planned around it."""
     if name_in(audience) and audience not in view.circles:
         raise _not_a_member(audience)
-    if due := view.due.get(audience):
-        raise DomainError(ErrorCode.CONFLICT, waiting_words(view, view.circles[audience], due))
+    if due := view.stale_members.get(audience):
+        raise DomainError(ErrorCode.CONFLICT, stale_members_message(view, view.circles[audience], due))
     check_writer(view, audience)
 
 

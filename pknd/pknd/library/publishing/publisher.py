@@ -388,7 +388,7 @@ class Publisher:
         for cid in linked:
             self._deferred_files.pop(cid, None)
         if gate.has_changed_team:
-            await self._people.circles_changed(())
+            await self._people.on_circles_changed(())
         if gate.to_announce:
             self._announce(gate.to_announce)
         return stored
@@ -448,7 +448,7 @@ class Publisher:
                     gate.seal(version.record), inner, version.sketch, complete=version.plan is not None
                 )
             )
-        outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.near)
+        outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.trust_network)
         blocks: list[tuple[Cid, bytes, int]] = []
         for version, outcome in zip(versions, outcomes, strict=True):
             check_stored(outcome, version.record)

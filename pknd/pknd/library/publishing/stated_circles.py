@@ -18,7 +18,7 @@ def with_stated_audience(parsed: ParsedContent, view: PeopleView, requested: str
     if parsed.circle is None:
         return parsed
     try:
-        audience = find_audience(view, parsed.circle, members=False)
+        audience = find_audience(view, parsed.circle, match_members=False)
     except DomainError:
         return parsed  # an unknown name leaves the text private
     warnings = tuple(
@@ -51,7 +51,7 @@ def _find_audience_risk(view: PeopleView, stated: str, audience: str) -> tuple[s
             return None
         return f'"{name}" may be a name that a person gave themselves', "give them that petname yourself"
     circle = view.circles.get(audience)
-    if circle is None or circle.owner == view.me or audience in view.joined:
+    if circle is None or circle.owner == view.me or audience in view.joined_circle_ids:
         return None
     reason = f'"{circle.name}" is a team that {view.name(circle.owner)[0]} added you to'
     if _unconfirmed_petname(view, circle.owner) is not None:
@@ -63,4 +63,4 @@ def _find_audience_risk(view: PeopleView, stated: str, audience: str) -> tuple[s
 
 def _unconfirmed_petname(view: PeopleView, person: AuthorId) -> str | None:
     petname = view.petname(person)
-    return None if petname == view.chosen.get(person) else petname
+    return None if petname == view.chosen_petnames.get(person) else petname

@@ -34,7 +34,7 @@ from pknd.library.reading.item_location import find_embedding_note
 from pknd.library.reading.periods import checked_period
 from pknd.library.reading.recent_changes import Changes, list_recent_changes
 from pknd.library.references import find_item
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
@@ -120,8 +120,10 @@ class Collections:
         A team of two stands for a person, and is left out.
         """
         view = self._publisher.people
-        names = {circle: audience_label(view, circle) for circle in view.circles if circle not in view.pairs}
-        read_only = frozenset(name for circle, name in names.items() if only_reads(view, circle))
+        names = {
+            circle: audience_label(view, circle) for circle in view.circles if circle not in view.teams_of_two
+        }
+        read_only = frozenset(name for circle, name in names.items() if has_reader_role(view, circle))
         teams = [
             TeamTree(
                 name,
@@ -329,7 +331,7 @@ class Collections:
         view = self._publisher.people
         audience = None if request.circle is None else find_audience(view, request.circle)
         circle = None if audience is None else audience_label(view, audience)
-        return Branch(circle, request.author, levels, only_reads(view, audience))
+        return Branch(circle, request.author, levels, has_reader_role(view, audience))
 
     def _tree_reader(
         self, db: sqlite3.Connection, request: TreeRequest, *, include_circles: bool = False

@@ -21,7 +21,7 @@ from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.editing.filing import save_folder_settings
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
-from pknd.social.circles.read_only import check_writer, only_reads
+from pknd.social.circles.read_only import check_writer, has_reader_role
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
@@ -120,7 +120,7 @@ class Shelf:
                 return Marks(item, is_favourite)
             is_pinned = bool(folder_setting_of(db, circle, f"{PINS_FOLDER}/{item}").title)
             is_template = bool(folder_setting_of(db, circle, f"{TEMPLATES_FOLDER}/{item}").title)
-            pins_in = None if only_reads(view, circle) else audience_label(view, circle)
+            pins_in = None if has_reader_role(view, circle) else audience_label(view, circle)
             return Marks(item, is_favourite, is_pinned, is_template, pins_in)
 
         return await self._env.store.read(work)

@@ -85,11 +85,11 @@ def summary_of(
         has_page=has_page(record),
         speaker=speaker_of(db, record),
         verified=True,
-        doubted=record.author in view.doubted,
+        doubted=record.author in view.doubted_authors,
         verdicts=verdicts_on(db, stored, view),
         begun_by=_first_writer(state.owner, record, view),
         author_left=record.author in view.former_members(record.audience or PUBLIC),
-        colleague=view.steps.get(record.author) == 1 and record.author not in view.trusted,
+        colleague=view.search_distances.get(record.author) == 1 and record.author not in view.trusted,
         through=supplier_name(view, supplier) if supplier else None,
         unconfirmed_since=copy.confirmed if copy and copy.lapsed else None,
     )
@@ -97,7 +97,7 @@ def summary_of(
 
 def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:
     """Name the go-between of an item. A stranger is none: his name would lend the item weight."""
-    return view.called(supplier) if supplier in view.neighbours else None
+    return view.peer_label(supplier) if supplier in view.neighbours else None
 
 
 def _first_writer(owner: AuthorId | None, record: Record, view: PeopleView) -> Contributor | None:

@@ -29,7 +29,7 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.repeat_rules import TeamErasures, repeat_refusal_reason
 from pknd.library.references import find_item
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.read_only import has_reader_role
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -81,7 +81,9 @@ class RecognitionService:
 
     def _queue_scope(self) -> queue.RecognitionScope:
         view = self._publisher.people
-        teams = [team for team in view.circles if not (only_reads(view, team) or view.due.get(team))]
+        teams = [
+            team for team in view.circles if not (has_reader_role(view, team) or view.stale_members.get(team))
+        ]
         return queue.RecognitionScope(self._env.keys.device, teams, self._config.config.recognise == TEAM)
 
     async def state(self) -> RecognitionState:

@@ -17,8 +17,8 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.referrals import audience_kind_of, is_enclosure, is_kept_note, referral_in
 from pknd.library.remarks.onward import read_other_side
-from pknd.social.circles.read_only import only_reads
-from pknd.social.trust.audiences import readers_in_words
+from pknd.social.circles.read_only import has_reader_role
+from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import enclosing_comment, has_ended, kept_notes, read_side
 from pknd.storage.store.records.lookup import StoredRecord
@@ -78,7 +78,7 @@ def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, ans
     if not answer.post.comment.for_readers:
         return f"{answer.speaker or _display_name(view, answer.post.author)} sent this note for you only"
     if not may_write(view, audience):
-        return f"you cannot add notes to {readers_in_words(view, audience)}"
+        return f"you cannot add notes to {describe_audience(view, audience)}"
     if side.has_ended or has_ended(db, answer.enclosure):
         return "the note was deleted"
     if _find_enclosure(db, answer.post) is None:
@@ -87,7 +87,7 @@ def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, ans
 
 
 def may_write(view: PeopleView, audience: str | None) -> bool:
-    return audience not in view.left and not only_reads(view, audience)
+    return audience not in view.left_circles and not has_reader_role(view, audience)
 
 
 def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
@@ -203,7 +203,7 @@ def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Reco
 def _describe_kept_deletion(view: PeopleView, side: Side, kept_copy: StoredRecord, deletion_text: str) -> str:
     audience = kept_copy.record.audience or ""
     note = (
-        f"the note {body_of(kept_copy.record).title!r} that was kept for {readers_in_words(view, audience)}"
+        f"the note {body_of(kept_copy.record).title!r} that was kept for {describe_audience(view, audience)}"
     )
     if side.owner == view.me and not may_write(view, audience):
         return f"{note} stays, since you can no longer write there; ask an admin to erase it"

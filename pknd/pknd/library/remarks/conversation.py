@@ -43,7 +43,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
             ended=referral_progress.has_ended,
         )
         for referral_progress in forwarding_reports(side)
-        if side.owner == view.me and view.steps.get(referral_progress.carrier) == 1
+        if side.owner == view.me and view.search_distances.get(referral_progress.carrier) == 1
     ]
     referrals = (passage.side for passage in read_referrals(db, side, view.me))
     return Conversation(
@@ -148,7 +148,7 @@ def _describe_comment(
 
 def _is_connected(view: PeopleView, name: str | None) -> bool:
     """Tell whether a connection has this name. A go-between tells no more than a name."""
-    return any(" ".join(view.names.get(person, "").split()) == name for person in view.connected)
+    return any(" ".join(view.names.get(person, "").split()) == name for person in view.team_of_two_people)
 
 
 def _not_forwarded_label(view: PeopleView, side: Side, post: Post) -> str:

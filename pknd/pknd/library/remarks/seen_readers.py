@@ -11,7 +11,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base.errors import DomainError
 from pknd.library.links.targets import item_id_in_link
-from pknd.social.trust.audiences import readers_in_words, widens
+from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import current_item_id, earlier_items, first_stored_version
@@ -69,7 +69,7 @@ def check_readers_unchanged(
         code = ErrorCode.WIDENS
     else:
         return
-    raise ReadersChangedError(code, state.item, readers_in_words(view, state.audience or PUBLIC))
+    raise ReadersChangedError(code, state.item, describe_audience(view, state.audience or PUBLIC))
 
 
 def _has_any_version(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool:
@@ -93,7 +93,7 @@ def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, n
     old_states = [state_of(db, old_item) for old_item in earlier_items(db, item)]
     # A retracted item has no audience left. An item that was never held had no reader on this machine.
     is_wider = any(
-        widens(old_state.audience or PUBLIC, audience, view)
+        widens_audience(old_state.audience or PUBLIC, audience, view)
         if old_state.kind
         else _is_retracted(db, old_state.item)
         for old_state in old_states

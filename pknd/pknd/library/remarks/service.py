@@ -62,7 +62,7 @@ from pknd.library.remarks.verdicts import choose_mark_base, verdicts_on
 from pknd.library.sources.publish import UnchangedItem, prepare_publication
 from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import load_versions, merged_text
-from pknd.social.trust.audiences import audience_label, find_audience, widens
+from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -369,7 +369,7 @@ class RemarkService:
             step = NextStep(Step.CHANGE_READERS, {"item": ref})
             raise DomainError(ErrorCode.CONFLICT, f"{_quoted_title(target)} is your own", step)
         # A share lets its readers fetch the item from anybody.
-        if widens(target.record.audience or PUBLIC, PUBLIC):
+        if widens_audience(target.record.audience or PUBLIC, PUBLIC):
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{_quoted_title(target)} is only for its author's readers, so it cannot be shared",
@@ -463,7 +463,7 @@ class RemarkService:
             else None
         )
         if copy and copy.author != copy.supplier:
-            author, supplier = map(self._people.view.called, (copy.author, copy.supplier))
+            author, supplier = map(self._people.view.peer_label, (copy.author, copy.supplier))
             warnings += (f"this is public: {supplier} sees it, but {author} may never get it",)
         if isinstance(body, Comment):
             mentioned, mention_warnings = await self._env.store.read(

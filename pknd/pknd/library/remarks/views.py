@@ -74,7 +74,7 @@ def describe_comments(
     if not parent_ids <= first_ids.keys():
         parent_ids -= dropped_versions(db, comments[0].record.item_id)
     copy = copy_of(db, comments[0].record.item_id)
-    supplier_name = view.called(copy.supplier) if copy and copy.supplier in view.neighbours else None
+    supplier_name = view.peer_label(copy.supplier) if copy and copy.supplier in view.neighbours else None
     described = []
     for (author, comment_id), record in newest.items():
         if not isinstance(record.body, model.Comment):
@@ -96,7 +96,7 @@ def describe_comments(
             voucher=None if voucher in (None, author) else did_key(voucher),
             edited=None if record.id == comment_id else record.time,
             in_circle=record.audience in view.circles
-            or (record.audience in view.left and author in view.met_in),
+            or (record.audience in view.left_circles and author in view.past_shared_circles),
             mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
             mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
             quote=to_api_quote(quote) if (quote := quotes.visible_quote(record.body)) else None,

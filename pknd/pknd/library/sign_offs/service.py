@@ -325,7 +325,7 @@ class SignOffService:
             )
             missing = ledger.asked_members(request) - ledger.answers_to(request).keys()
             if others := set(people) - missing:
-                message = f"the request does not wait for {ledger.view.listed(others)}"
+                message = f"the request does not wait for {ledger.view.join_names(others)}"
                 raise DomainError(ErrorCode.CONFLICT, message)
             if not missing:
                 raise DomainError(ErrorCode.CONFLICT, "everybody has signed")
@@ -413,7 +413,7 @@ class SignOffService:
                 return reply
             missing = set(people) or ledger.asked_members(request) - ledger.answers_to(request).keys()
             shut_out = ledger.members_shut_out(request, missing)
-            warning = f"{ledger.view.listed(shut_out)} joined without the past, and cannot read this text"
+            warning = f"{ledger.view.join_names(shut_out)} joined without the past, and cannot read this text"
             warnings = (*reply.warnings, warning) if shut_out else reply.warnings
             return replace(
                 reply, people=len(missing), warnings=warnings, shut_out=ledger.describe_people(shut_out)
@@ -536,7 +536,7 @@ def _resolve_members(ledger: SignOffLedger, names: Sequence[str]) -> tuple[Autho
         dict.fromkeys(find_person(ledger.db, ledger.view, name.removeprefix("@")) for name in names)
     )
     if non_members := set(people) - ledger.members:
-        raise DomainError(ErrorCode.CONFLICT, f"its team does not have {ledger.view.listed(non_members)}")
+        raise DomainError(ErrorCode.CONFLICT, f"its team does not have {ledger.view.join_names(non_members)}")
     return people
 
 

@@ -37,8 +37,8 @@ from pknd.library.sources.files import (
 )
 from pknd.library.versions.editors import controls_item, is_own, may_edit
 from pknd.library.versions.successors import find_replaced_ids
-from pknd.social.circles.read_only import only_reads
-from pknd.social.trust.audiences import at_most, audience_label, audience_of, widens
+from pknd.social.circles.read_only import has_reader_role
+from pknd.social.trust.audiences import audience_label, choose_audience, clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -78,9 +78,9 @@ class AudienceRules:
         set.
         """
         audience, reason = self.desired_audience(previous)
-        if previous is None or self.may_widen or not widens(previous, audience, self.people):
+        if previous is None or self.may_widen or not widens_audience(previous, audience, self.people):
             return audience, reason
-        if audience == self.stated_in_file and widens(audience, previous, self.people):
+        if audience == self.stated_in_file and widens_audience(audience, previous, self.people):
             return PRIVATE, "its text names other readers than before"
         return previous, SAME_READERS_NOTICE
 
@@ -91,7 +91,7 @@ class AudienceRules:
         """
         requested = self.requested or self.default
         keeps_previous = self.keeps_existing and self.stated_in_file is None and previous is not None
-        audience = audience_of(
+        audience = choose_audience(
             None if keeps_previous else self.requested, self.stated_in_file, previous or self.default
         )
         reason = (
@@ -101,7 +101,7 @@ class AudienceRules:
             reason = self.reason or f"its text says {self.stated_in_file}"
         if (
             self.embedding_audiences is not None
-            and (limit := at_most(audience, self.embedding_audiences)) != audience
+            and (limit := clamp_audience(audience, self.embedding_audiences)) != audience
         ):
             label = limit if self.people is None else audience_label(self.people, limit)
             audience, reason = (
@@ -110,8 +110,8 @@ class AudienceRules:
                 if self.embedding_audiences
                 else "no page shows or links it",
             )
-        if self.saved_from is not None and widens(self.saved_from, audience, self.people):
-            return PRIVATE if widens(
+        if self.saved_from is not None and widens_audience(self.saved_from, audience, self.people):
+            return PRIVATE if widens_audience(
                 audience, self.saved_from, self.people
             ) else self.saved_from, SAVED_FILE_NOTICE
         return audience, reason
@@ -211,7 +211,7 @@ def plan_file(
     if is_same and rules.keeps_existing and not is_fixed and file_version is not None:
         is_same = not _has_hidden_change(file.path, file_version.record)
     # A reader's file is refused when it is signed.
-    if is_locked and not is_same and not only_reads(people, state.circle):
+    if is_locked and not is_same and not has_reader_role(people, state.circle):
         owner = people.name(state.creator or people.me)[0]
         caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
         return make_plan(file, audience, reason, is_erased=is_erased, caution=caution)

@@ -48,7 +48,7 @@ from pknd.library.sources.files import find_source, snapshot_file
 from pknd.library.sources.planning import LEAVES_TRASH_WARNING, AudienceRules, draft_file_version, plan_file
 from pknd.library.versions.editors import check_may_edit
 from pknd.library.versions.successors import find_replaced_ids
-from pknd.social.trust.audiences import audience_label, audience_of, check_widening, widens
+from pknd.social.trust.audiences import audience_label, check_widening, choose_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -217,7 +217,7 @@ def plan_publication(
                     check_audience(existing.record.audience or PUBLIC, outcome.draft.audience)
                 return outcome
             return _new_bookmark(publish_input, request, default_audience, default_lang)
-        audience = audience_of(request.audience, parsed.audience, default_audience)
+        audience = choose_audience(request.audience, parsed.audience, default_audience)
         if request.path is not None:
             check_audience(SavedFiles(db).audience_limit(db, parsed, None) or PUBLIC, audience)
         return PlannedWrite(UnsignedVersion(parsed, audience, keep_metadata=request.keep_metadata))
@@ -254,7 +254,7 @@ def plan_publication(
         if names := [
             repr(attachment.item.title)
             for attachment in attached
-            if widens(attachment.audience, file_plan.audience, people)
+            if widens_audience(attachment.audience, file_plan.audience, people)
         ]:
             warnings.append(
                 f"the new readers do not get {', '.join(names)}; import the note together with these files"
@@ -274,7 +274,7 @@ def _new_bookmark(
     publish_input: PublishInput, request: PublishRequest, default_audience: str, default_lang: str
 ) -> PlannedWrite:
     parsed, web_page = publish_input.parsed, publish_input.web_page
-    audience = audience_of(request.audience, parsed.audience, default_audience)
+    audience = choose_audience(request.audience, parsed.audience, default_audience)
     warnings = [] if web_page.problem is None else [f"saved without the page's text: {web_page.problem}"]
     if audience != PRIVATE and (reason := _reason_to_stay_private(publish_input, request)) is not None:
         audience = PRIVATE
@@ -297,7 +297,7 @@ def _update_bookmark(
 ) -> PlannedWrite | UnchangedItem:
     item, record, web_page = existing.record.body, existing.record, publish_input.web_page
     old_audience = record.audience or PUBLIC
-    if audience_of(
+    if choose_audience(
         request.audience, publish_input.parsed.audience, old_audience
     ) != old_audience or not isinstance(item, Item):
         new_bookmark = _new_bookmark(publish_input, request, old_audience, default_lang)

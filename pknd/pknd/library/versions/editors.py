@@ -12,7 +12,7 @@ from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.base.errors import DomainError
-from pknd.social.circles.read_only import check_writer, only_reads
+from pknd.social.circles.read_only import check_writer, has_reader_role
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.removed_devices import removed_devices
@@ -42,12 +42,12 @@ def controls_item(state: ItemState, view: PeopleView) -> bool:
 
     Such a user may edit the item whatever its kind, and accept or decline its suggestions.
     """
-    return (is_own(state, view.me) and not only_reads(view, state.circle)) or is_admin(state, view)
+    return (is_own(state, view.me) and not has_reader_role(view, state.circle)) or is_admin(state, view)
 
 
 def may_edit(state: ItemState, view: PeopleView) -> bool:
     is_open_page = state.kind == PAGE and (state.audience is None or state.circle is not None)
-    return controls_item(state, view) or (is_open_page and not only_reads(view, state.circle))
+    return controls_item(state, view) or (is_open_page and not has_reader_role(view, state.circle))
 
 
 def check_may_edit(state: ItemState, view: PeopleView) -> None:
@@ -104,4 +104,4 @@ def may_correct(state: ItemState, view: PeopleView) -> bool:
     """Tell whether the user's corrections of a file's recognised words count."""
     if state.circle is None:
         return is_own(state, view.me)
-    return state.circle in view.circles and not only_reads(view, state.circle)
+    return state.circle in view.circles and not has_reader_role(view, state.circle)

@@ -14,7 +14,7 @@ from pkn_protocol.records.suggestions import HEADING
 from pknd.library.versions.editors import accepting_device, controls_item, editing_mode, is_admin
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, apply_edits, edits_sent_by, suggestions_among
-from pknd.social.circles.read_only import only_reads
+from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
@@ -60,7 +60,7 @@ def with_edit_rights(
         else None,
         decides=controls_item(state, view),
         admin=is_admin(state, view),
-        reader=only_reads(view, state.circle),
+        reader=has_reader_role(view, state.circle),
         friends_edit=accepting_device(db, state) is not None,
     )
 

@@ -175,7 +175,9 @@ class Fetcher:
     def on_records_received(self, records: Sequence[Record]) -> None:
         """Note that the texts of received records will be fetched soon, if their authors are near."""
         view = self._people.view
-        if any(record.author in view.distances or record.author in view.writers for record in records):
+        if any(
+            record.author in view.distances or record.author in view.all_time_colleagues for record in records
+        ):
             self._has_new_work |= bool(self._env.store.changes.missing_content_rows)
 
     async def run(self) -> None:
@@ -303,7 +305,7 @@ class Fetcher:
         if size > BACKGROUND_BYTES and stored.record.author != self._env.keys.author:
             stored_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, stored.rowid))
             await self._retention.make_room(max(0, download.total_bytes - stored_bytes))
-        if stored.record.author not in self._people.view.known:
+        if stored.record.author not in self._people.view.known_people:
             download.allowed_sources = await self._env.store.read(
                 partial(self._allowed_sources, record=stored.record)
             )
@@ -349,7 +351,7 @@ class Fetcher:
         ):
             if has_room:
                 near = (author for author, distance in view.distances.items() if distance <= farthest)
-                size_limits |= dict.fromkeys((*near, *view.writers), size)
+                size_limits |= dict.fromkeys((*near, *view.all_time_colleagues), size)
         return size_limits | {view.me: PAYLOAD_BYTES}
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:

@@ -128,7 +128,7 @@ class ContentMirror:
 
     async def alerts(self) -> list[Alert]:
         view, full_circles = self._people.view, set(self._without_room.values())
-        return await self._env.store.read(lambda db: circle_alerts(db, view, without_room=full_circles))
+        return await self._env.store.read(lambda db: circle_alerts(db, view, full_circles=full_circles))
 
     async def run(self) -> None:
         while True:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pkn_protocol.records.copies import HOLDERS, rank_among, turns_to_wait
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import dataclass
-from pknd.social.circles.holders import kept_files
+from pknd.social.circles.holders import list_shared_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import CircleContent, missing_texts
 
@@ -41,7 +41,7 @@ def plan_mirror(
         return MirrorPlan()
     me = view.me
     plan = MirrorPlan(missing_texts(db, view.circles))
-    for file in kept_files(db, view, view.circles, now=now):
+    for file in list_shared_files(db, view, view.circles, now=now):
         content, announced_at, holders = file.content, file.copies.get((me, device)), file.holders
         if announced_at is not None and not content.is_stored:
             plan.lost_files.append(content)

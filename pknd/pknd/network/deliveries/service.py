@@ -110,7 +110,7 @@ class Deliveries:
             group.audience == TRUSTED and group.pages for group in await self.undelivered()
         ):
             return []
-        text = f"your newest notes were not fetched by {view.listed(stalled)}, though you are connected"
+        text = f"your newest notes were not fetched by {view.join_names(stalled)}, though you are connected"
         hint = "ask whether they trust you too and have free space; if not, they get a text when they open it"
         return [Alert("not-fetched", text, hint=hint, since=min(stalled.values()))]
 
@@ -290,7 +290,7 @@ class Deliveries:
             deletions = changes = 0
         reason = self._mailboxes.explain_obstacle(audience, is_posted=stage == DeliveryStage.MAILBOX)
         if audience == TRUSTED and pages and (stalled := self._stalled_friends()):
-            reason = f"{view.listed(stalled)} may have the title, but not the whole text"
+            reason = f"{view.join_names(stalled)} may have the title, but not the whole text"
         return Undelivered(
             label,
             _STAGE_NAMES[stage],

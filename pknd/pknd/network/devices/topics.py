@@ -20,7 +20,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.http_client.urls import web_address
 from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import is_device_name
-from pknd.social.people.petnames import checked_petname
+from pknd.social.people.petnames import validate_petname
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watched import (
     decode_watch,
@@ -113,7 +113,7 @@ def _read_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def _write_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    person, petname = AuthorId(_parse_key(name)), checked_petname(value.decode() or None)
+    person, petname = AuthorId(_parse_key(name)), validate_petname(value.decode() or None)
     petnames = {person: petname}
     if petname is not None and (holder := holder_of_petname(db, petname)) not in (None, person):
         # If one of them kept the name, `--to NAME` would reach the wrong person on one of the machines.

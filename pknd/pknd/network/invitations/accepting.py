@@ -18,10 +18,10 @@ from pknd.base.errors import DomainError
 from pknd.network.invitations.circles import is_introduction_link, was_member
 from pknd.network.invitations.joining import CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE, JoinAttempt, Joiner
 from pknd.network.peers.service import join_address
-from pknd.social.circles.consent import following_question
-from pknd.social.circles.continuations import follow
-from pknd.social.circles.shown import shown_circle
-from pknd.social.people.petnames import checked_petname
+from pknd.social.circles.consent import confirm_switch_error
+from pknd.social.circles.continuations import follow_variant
+from pknd.social.circles.description import describe_circle
+from pknd.social.people.petnames import validate_petname
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import ACCEPTED_OFFER
@@ -179,9 +179,9 @@ class JoinService:
         if not yes:
             await self._joiner.give_up(attempt.saved.number)
             current_circle = await store.read(lambda db: known_circle(db, rival.id))
-            raise following_question(self._people.view, current_circle, rival, by_link=True)
-        await store.write(lambda db: follow(db, rival.id, rival.root))
-        await self._people.circles_changed(())
+            raise confirm_switch_error(self._people.view, current_circle, rival, by_link=True)
+        await store.write(lambda db: follow_variant(db, rival.id, rival.root))
+        await self._people.on_circles_changed(())
         attempt.end_reason, attempt.circle, attempt.inviter = None, rival.id, rival.owner
 
     def check_invitation(self, text: str) -> Invitation:
@@ -211,7 +211,7 @@ class JoinService:
 
     def _check_petname(self, requested: str | None, content: Invitation) -> str | None:
         """Check the petname now, since there may be nobody to ask later."""
-        petname, view = checked_petname(requested), self._people.view
+        petname, view = validate_petname(requested), self._people.view
         if petname is not None and content.kind is Kind.CIRCLE:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "this link is for a team, not a person", "leave out the name"
@@ -251,7 +251,7 @@ class JoinService:
             else await self._people.person(did_key(inviter)),
             circle=None
             if circle is None
-            else await self._env.store.read(lambda db: shown_circle(db, view, circle)),
+            else await self._env.store.read(lambda db: describe_circle(db, view, circle)),
         )
 
 

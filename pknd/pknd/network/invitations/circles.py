@@ -30,11 +30,11 @@ from pknd.network.channel.connection import Connection
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantExchange
-from pknd.social.circles.continuations import follow, needs_consent, rival_of_link
+from pknd.social.circles.continuations import find_invited_variant, follow_variant, needs_consent
 from pknd.social.circles.membership import membership
-from pknd.social.circles.rosters import keys_for
+from pknd.social.circles.rosters import key_grants_for_device
 from pknd.social.circles.seats import admit_guest, managed_circle
-from pknd.social.circles.team_membership import invitation_act
+from pknd.social.circles.team_membership import invitation_to_link
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
@@ -115,10 +115,10 @@ class CircleAdmission:
                 await asyncio.sleep(_ANNOUNCE_SECONDS)
             batch, self._unannounced = self._unannounced, []
             if batch:
-                await self._people.circles_changed(
+                await self._people.on_circles_changed(
                     [record for _, guest_records in batch for record in guest_records]
                 )
-                await self._people.release_circles({circle for circle, _ in batch})
+                await self._people.release_circle_keys({circle for circle, _ in batch})
 
 
 def find_proved_circle(
@@ -128,7 +128,7 @@ def find_proved_circle(
     own_circles = [
         saved.circle
         for saved in saved_invitations(db, own=True)
-        if saved.circle and invitation_act(saved).key == request.proof
+        if saved.circle and invitation_to_link(saved).key == request.proof
     ]
     circles = own_circles or [team.id for team in teams(db).values() if request.proof in team.links]
     # A stranger's circle may repeat the public key.
@@ -196,7 +196,7 @@ def _newest_key_blocks(
     if circle is None or removed_at(db, peer.author, peer.device) is not None:
         return []
     tags = membership(circle).granted_tags(peer.author, agent=None)
-    return list(keys_for(db, env, circle, tags[:1], peer.device))
+    return list(key_grants_for_device(db, env, circle, tags[:1], peer.device))
 
 
 async def enter_circle(
@@ -233,11 +233,11 @@ async def join_if_listed(
     """
 
     def join(db: sqlite3.Connection) -> AuthorId | NoTeamOfTwo | None:
-        me, key = env.keys.author, invitation_act(saved).key
-        if (rival := rival_of_link(db, me, audience, saved.content, key)) is not None:
+        me, key = env.keys.author, invitation_to_link(saved).key
+        if (rival := find_invited_variant(db, me, audience, saved.content, key)) is not None:
             if needs_consent(db, me, audience):
                 raise NeedsConsent(rival)
-            follow(db, audience, rival.root)
+            follow_variant(db, audience, rival.root)
         circle = known_circle(db, audience)
         # Any other host has added the user to a continuation that was not stored.
         if circle is None or me not in circle.people or (host and host not in circle.removers):
@@ -245,7 +245,7 @@ async def join_if_listed(
         if len(circle.people) > 2 and ACCEPTED_OFFER.of(saved.content.pin).exists(db):
             # A guest learns the members only once admitted, so all that is left is to leave.
             if not recorded_circles(db, me).get(audience):
-                membership(circle).note_leaving(db, me)
+                membership(circle).record_leaving(db, me)
             mark_invitation_ended(db, saved.number, NO_TEAM_OF_TWO)
             return NoTeamOfTwo()
         admin = host or min(circle.added_by(me))
@@ -255,7 +255,7 @@ async def join_if_listed(
         return admin
 
     if admin := await env.store.write(join):
-        await people.circles_changed(())
+        await people.on_circles_changed(())
     if isinstance(admin, NoTeamOfTwo):
         raise admin
     return admin

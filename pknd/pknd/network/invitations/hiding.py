@@ -37,8 +37,8 @@ class HiddenModeGate:
         introducers = {friend for _, friend in self.reach_memory.inviters}
         known_groups = (
             view.neighbours,
-            view.writers,
-            view.met_in,
+            view.all_time_colleagues,
+            view.past_shared_circles,
             self.changes.uninformed_members,
             introducers,
         )

@@ -13,10 +13,10 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.social.circles.legacy.abilities import Ability, lacking
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
 from pknd.social.circles.membership import membership
-from pknd.social.circles.returns import needs_admin, note_request
-from pknd.social.circles.seats import let_leave
+from pknd.social.circles.rejoin_requests import needs_admin_to_rejoin, save_rejoin_request
+from pknd.social.circles.seats import answer_leave_request
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -45,15 +45,15 @@ async def answer_member(
         if person in circle.people:
             return m.Joined(m.JoinState.ADMITTED)
         # Older releases ask by themselves, also after a removal.
-        if needs_admin(circle, person) and not await env.store.read(
-            lambda db: lacking(db, [person], Ability.LASTING_REMOVALS)
+        if needs_admin_to_rejoin(circle, person) and not await env.store.read(
+            lambda db: people_without_ability(db, [person], Ability.LASTING_REMOVALS)
         ):
-            await env.store.write(lambda db: note_request(db, circle, person))
+            await env.store.write(lambda db: save_rejoin_request(db, circle, person))
         return m.Joined(m.JoinState.UNKNOWN)
-    state, grants = await env.store.write(lambda db: let_leave(db, env, request.circle, person))
+    state, grants = await env.store.write(lambda db: answer_leave_request(db, env, request.circle, person))
     if grants is not None:
         # The reply goes first, since the new view closes the leaver's connection.
-        tasks.begin(people.circles_changed(grants))
+        tasks.begin(people.on_circles_changed(grants))
     return m.Joined(state)
 
 
@@ -113,7 +113,7 @@ class MembershipRequests:
             circle
             for audience, circle in known_circles(db).items()
             if choices.get(audience) is False
-            and membership(circle).is_leaving_due(db, me)
+            and membership(circle).is_leave_pending(db, me)
             and all(invitation.pin != pin_of(invitation.secret, audience) for invitation in invitations)
         ]
 

@@ -31,11 +31,11 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
-from pknd.social.circles.membership import find_own_circle, stored_membership
-from pknd.social.circles.reader_links import add_reader_link, admits_readers
-from pknd.social.circles.seats import is_suspended
-from pknd.social.circles.section_checks import check_linkable
-from pknd.social.people.petnames import checked_petname
+from pknd.social.circles.membership import find_managed_circle, stored_membership
+from pknd.social.circles.reader_links import add_reader_link, is_reader_invitation
+from pknd.social.circles.seats import is_invitation_suspended
+from pknd.social.circles.section_checks import check_allows_links
+from pknd.social.people.petnames import validate_petname
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
@@ -89,12 +89,12 @@ class InvitationService:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "an invitation lasts from a minute to a year", "choose another time"
             )
-        petname = checked_petname(request.petname)
+        petname = validate_petname(request.petname)
         given_addresses = tuple(Address(*parse_address(address)) for address in request.addresses)
         circle = None
         if request.circle is not None:
-            kind, circle = Kind.CIRCLE, find_own_circle(self._people.view, request.circle).id
-            check_linkable(self._people.view, self._people.view.circles[circle])
+            kind, circle = Kind.CIRCLE, find_managed_circle(self._people.view, request.circle).id
+            check_allows_links(self._people.view, self._people.view.circles[circle])
             if petname is not None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
         elif request.reader:
@@ -183,7 +183,7 @@ class InvitationService:
 
         invitation = await self._commit_change(work)
         if records:
-            await self._people.circles_changed(records)
+            await self._people.on_circles_changed(records)
         await self._env.store.pause.allow(f"invitation {invitation.number}")
         self._discovery_timer.renew()
         return invitation
@@ -211,7 +211,7 @@ class InvitationService:
                     NextStep(Step.LIST_INVITATIONS),
                 )
             if members := stored_membership(db, saved.circle):
-                members.end_invitation(db, self._env, saved)
+                members.revoke_invitation(db, self._env, saved)
             remove_invitation(db, number)
             return saved
 
@@ -236,7 +236,7 @@ class InvitationService:
         elif content.expires <= self._env.now():
             state = shapes.InvitationState.EXPIRED
         suspended = state is shapes.InvitationState.OPEN and await self._env.store.read(
-            lambda db: is_suspended(db, self._env.keys.author, saved)
+            lambda db: is_invitation_suspended(db, self._env.keys.author, saved)
         )
         if suspended:
             state = shapes.InvitationState.EXPIRED
@@ -258,5 +258,5 @@ class InvitationService:
             circle=saved.circle and audience_label(self._people.view, saved.circle),
             suspended=suspended,
             mailbox=content.mailbox,
-            reader=admits_readers(self._people.view.teams.get(saved.circle or ""), saved),
+            reader=is_reader_invitation(self._people.view.teams.get(saved.circle or ""), saved),
         )

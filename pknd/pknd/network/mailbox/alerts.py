@@ -64,7 +64,7 @@ def mailbox_alerts(
     if team and team.last_mailbox_move and view.me in team.admins:
         age = now - team.log[team.last_mailbox_move].time
         if state.not_followed and age < RETENTION_MS:
-            text = f"{label} has moved, and still waits for {view.listed(state.not_followed)} to follow"
+            text = f"{label} has moved, and still waits for {view.join_names(state.not_followed)} to follow"
             yield Alert("mailbox-moving", text, details)
         if (
             saved.left_at
@@ -122,7 +122,7 @@ def mailbox_alerts(
             f"no other member has answered in {label} for {silence_ms // DAY_MS} days",
             f'check that "{state.address}" is shared and in sync, and that they have named it too',
         )
-    people = view.listed(state.pending_removals)
+    people = view.join_names(state.pending_removals)
     if state.removal_vanished:
         yield Alert(
             "mailbox-removal-vanished",
@@ -139,22 +139,22 @@ def mailbox_alerts(
 def _leftover_alerts(status: MailboxStatus, label: str, view: PeopleView, now: int) -> Iterator[Alert]:
     """Yield the alerts about the packs of former members and removed devices."""
     if people := status.locked_by - view.blocked:
-        text = f"{view.listed(people)} left work in {label} under a key that this computer lacks"
+        text = f"{view.join_names(people)} left work in {label} under a key that this computer lacks"
         yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
     if people := status.erased_with:
-        text = f"erased text is still in {label}, in a file with unread work of {view.listed(people)}"
+        text = f"erased text is still in {label}, in a file with unread work of {view.join_names(people)}"
         yield Alert("mailbox-keeps-erased", text, "accept that work, or both go 30 days after they left")
     if (
         people := {author for author, since in status.vanished.values() if now - since < _LOSS_ALERT_MS}
         - view.blocked
     ):
-        text = f"work of {view.listed(people)} was deleted from {label} before an admin accepted it"
+        text = f"work of {view.join_names(people)} was deleted from {label} before an admin accepted it"
         yield Alert("mailbox-work-vanished", text, "if you want it, restore the files or ask them for it")
     if (
         people := {author for author, since in status.dropped.items() if now - since < _LOSS_ALERT_MS}
         - view.blocked
     ):
-        whose = "yours" if people == {view.me} else view.listed(people)
+        whose = "yours" if people == {view.me} else view.join_names(people)
         text = f"a removed computer of {whose} left changes in {label}, which do not count"
         yield Alert("mailbox-dropped", text, "its owner has to publish missing pages again")
 

@@ -46,8 +46,8 @@ from pknd.network.mailbox.rounds import RoundRunner
 from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus, read_status, save_status
-from pknd.social.circles.confirmations import pending_removals
-from pknd.social.circles.work_report import unread_work
+from pknd.social.circles.confirmations import unconfirmed_removals
+from pknd.social.circles.work_report import unread_mailbox_work
 from pknd.storage.keys.logins import Login, read_login, save_login
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import mark_in_mailbox, undelivered_ids
@@ -213,7 +213,9 @@ class Mailbox:
         view, teams, number = self._deps.people.view, self.teams, self.saved.number
         return await self._env.store.read(
             lambda db: [
-                contribution for team in teams for contribution in unread_work(db, view, team.id, number)
+                contribution
+                for team in teams
+                for contribution in unread_mailbox_work(db, view, team.id, number)
             ]
         )
 
@@ -533,7 +535,7 @@ class Mailbox:
     async def _pending_removals(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
         me, teams = self._env.keys.author, self.teams
         return await self._env.store.read(
-            lambda db: [(team, pending_removals(db, me, team)) for team in teams]
+            lambda db: [(team, unconfirmed_removals(db, me, team)) for team in teams]
         )
 
     async def _read_change_stamp(self) -> object:

@@ -15,9 +15,9 @@ from pkn_protocol.mailbox.receipts import (
     refusing_members,
 )
 from pkn_protocol.mailbox.snapshot import MailboxSnapshot
-from pknd.social.circles.confirmations import note_confirmed, pending_removals
-from pknd.social.circles.team_pulls import is_informed
-from pknd.social.circles.team_upkeep import compared_at, note_compared
+from pknd.social.circles.confirmations import mark_confirmed, unconfirmed_removals
+from pknd.social.circles.team_pulls import is_informed_peer
+from pknd.social.circles.team_upkeep import last_sync_time, save_sync_time
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.deliveries import mark_in_mailbox, record_mailbox_receipts, undelivered_ids
 from pknd.storage.store.social.disputes import people_refusing_changes, set_refusing
@@ -30,11 +30,11 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Mail
         record_sign_of_life(db, device, author, time, versions.get(device))
     for (author, _), time in log_comparison_times(shelf).items():
         # A comparison that lies ahead was noted by a wrong clock.
-        if not time <= compared_at(db, team.id) <= env.now() and is_informed(db, env, team, author):
-            note_compared(db, team.id, min(time, env.now()))
-    if pending := pending_removals(db, shelf.local_state.me, team):
+        if not time <= last_sync_time(db, team.id) <= env.now() and is_informed_peer(db, env, team, author):
+            save_sync_time(db, team.id, min(time, env.now()))
+    if pending := unconfirmed_removals(db, shelf.local_state.me, team):
         known_changes = team.log.between((), {head for file in files for head in file.cover.heads})
-        note_confirmed(db, pending.keys() & {change.id for change in known_changes})
+        mark_confirmed(db, pending.keys() & {change.id for change in known_changes})
     known_refusers = people_refusing_changes(db, team.id)
     for person, refuses in refusing_members(shelf).items():
         if refuses != (person in known_refusers):

@@ -31,7 +31,7 @@ from pkn_protocol.values import dataclass
 from pknd.network.mailbox.local_state import carried_teams, read_membership
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
-from pknd.social.circles.team_pulls import Pulled, take_pulled
+from pknd.social.circles.team_pulls import PullReply, ingest_pull_reply
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.teams import device_blocks, known_circle, secret_of, team_from_root, team_of
 
@@ -135,7 +135,7 @@ class LetterReader:
             if wait_until:
                 return wait_until
             if is_new:
-                await people.circles_changed(())
+                await people.on_circles_changed(())
         if by_root and (known_team := people.view.teams.get(circle)):
             await self._store_records(known_team, by_root[known_team.root])
         return 0
@@ -174,10 +174,10 @@ class LetterReader:
             log = stored_log()
             is_wanted = circle == team or circle in self._deps.people.view.circles
             for opened in group:
-                pulled = Pulled(circle, opened.changes, opened.secrets, member=False)
-                is_new |= take_pulled(
-                    db, self._env, opened.cover, pulled, wanted=is_wanted, judged_by=log
-                ).new
+                pulled = PullReply(circle, opened.changes, opened.secrets, is_member=False)
+                is_new |= ingest_pull_reply(
+                    db, self._env, opened.cover, pulled, is_requested=is_wanted, baseline_log=log
+                ).has_new_data
         return order.waits_until, is_new
 
     async def _store_records(self, team: Team, letters: Sequence[OpenedLetter]) -> None:

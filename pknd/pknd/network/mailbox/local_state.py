@@ -15,9 +15,9 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.state import MailboxDependencies
-from pknd.social.circles.sections import stored_due
+from pknd.social.circles.sections import read_stale_members
 from pknd.social.circles.team_membership import TeamMembership
-from pknd.social.trust.view import PeopleView, is_in
+from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.store.records.lookup import current_record, decode_stored
 from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.circles import circle_choices, epoch_of
@@ -52,9 +52,9 @@ def read_membership(
         env.keys.device,
         now,
         removed_devices=removed_devices(db),
-        due_for_removal=stored_due(db, team),
+        due_for_removal=read_stale_members(db, team),
         state_hash=derive_key(facts, *sorted(team.log.heads), *sorted(team.epochs)),
-        is_participating=is_in(db, me, team),
+        is_participating=is_participant(db, me, team),
     )
 
 
@@ -76,7 +76,7 @@ def read_local_state(
             for refusal in removal_refusals(db)
             if refusal.circle == team.id and refusal.people & team.people
         ),
-        is_leaving=has_left and TeamMembership(team).is_leaving_due(db, local_state.me),
+        is_leaving=has_left and TeamMembership(team).is_leave_pending(db, local_state.me),
         is_paused=deps.env.store.pause.is_active,
         without_keys={person for person in team.people if not deps.people.may_get_key(team.id, person)},
     )

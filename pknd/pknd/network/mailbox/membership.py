@@ -29,10 +29,10 @@ from pknd.base.errors import DomainError
 from pknd.network.mailbox.letters import OpenedLetter
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
-from pknd.social.circles.continuations import follow
-from pknd.social.circles.returns import needs_admin
-from pknd.social.circles.seats import admit_guest, let_leave
-from pknd.social.circles.team_membership import Decision
+from pknd.social.circles.continuations import follow_variant
+from pknd.social.circles.rejoin_requests import needs_admin_to_rejoin
+from pknd.social.circles.seats import admit_guest, answer_leave_request
+from pknd.social.circles.team_membership import MembershipDecision
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.invitations import mark_secret_sent, saved_invitations
@@ -83,13 +83,13 @@ async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, c
             if team and cover.secret in team.log:
                 break
             if team_from_root(db, circle, cover.secret):
-                follow(db, circle, cover.secret)
+                follow_variant(db, circle, cover.secret)
                 return
         if team and me in team.people:
             set_circle_choice(db, circle, is_in=True)
 
     await deps.env.store.write(work)
-    await deps.people.circles_changed(())
+    await deps.people.on_circles_changed(())
 
 
 async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mailbox: SavedMailbox) -> bool:
@@ -133,7 +133,7 @@ def late_guests(shelf: MailboxSnapshot) -> dict[AuthorId, LateGuest]:
         )
         for _, cover, request in unanswered_knocks(shelf)
         if is_recently_expired(team, cover.secret, shelf.local_state.now)
-        if cover.author not in team.people and not needs_admin(team, cover.author)
+        if cover.author not in team.people and not needs_admin_to_rejoin(team, cover.author)
     }
 
 
@@ -146,16 +146,18 @@ async def answer_requests(
     """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
     env, local_state, is_changed, records = deps.env, shelf.local_state, False, list[Record]()
 
-    def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> Decision:
+    def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> MembershipDecision:
         guest, team = cover.author, team_of(db, local_state.team.id) or local_state.team
         may_wait = is_recently_expired(team, cover.secret, env.now())
         if may_wait and guest in team.people:
-            decision: Decision = JoinState.ADMITTED, None
-        elif may_wait and guest not in decisions and not needs_admin(team, guest):
+            decision: MembershipDecision = JoinState.ADMITTED, None
+        elif may_wait and guest not in decisions and not needs_admin_to_rejoin(team, guest):
             decision = JoinState.NOT_NOW, None
         else:
             is_excused = may_wait and decisions.get(guest, True)
-            decision = admit_guest(db, env, team.id, cover.secret, guest, request.name, is_excused=is_excused)
+            decision = admit_guest(
+                db, env, team.id, cover.secret, guest, request.name, allow_expired=is_excused
+            )
         if decision[0] is JoinState.ADMITTED:
             ingest(db, decode_record(request.device_record), now=env.now())
         return decision
@@ -173,10 +175,10 @@ async def answer_requests(
                 )
         for person in leavers_to_remove(shelf):
             _, written = await env.store.write(
-                partial(let_leave, env=env, audience=local_state.team.id, person=person)
+                partial(answer_leave_request, env=env, audience=local_state.team.id, person=person)
             )
             is_changed, records = is_changed or written is not None, records + (written or [])
     finally:
         if is_changed:
-            await deps.people.circles_changed(records)
-            await deps.people.release_circles([local_state.team.id])
+            await deps.people.on_circles_changed(records)
+            await deps.people.release_circle_keys([local_state.team.id])

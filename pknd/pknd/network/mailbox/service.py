@@ -30,11 +30,11 @@ from pknd.network.mailbox.box import MAX_LISTED, ROUND_INTERVAL_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
-from pknd.social.circles.commands import stored
-from pknd.social.circles.membership import find_own_circle, membership
-from pknd.social.circles.team_membership import conflict, question
+from pknd.social.circles.commands import reload_circle
+from pknd.social.circles.membership import find_managed_circle, membership
+from pknd.social.circles.team_membership import confirmation_error, conflict_error
 from pknd.social.circles.team_writer import TeamWriter
-from pknd.social.trust.audiences import circles_called, find_circle
+from pknd.social.trust.audiences import find_circle, match_circles
 from pknd.storage.keys.logins import Login, read_login, save_login
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
@@ -101,7 +101,7 @@ class MailboxService:
         )
 
     async def decide_on_guest(self, ref: str, decision: GuestDecision) -> None:
-        circle = find_own_circle(self._people.view, ref)
+        circle = find_managed_circle(self._people.view, ref)
         boxes = [box for box in self.boxes if box.saved.circle == circle.id]
         await asyncio.gather(*(box.flush() for box in boxes))
         matches = [
@@ -111,14 +111,16 @@ class MailboxService:
             if decision.guest == guest.id or decision.guest.casefold() == guest.name.casefold()
         ]
         if (number := len({person for _, person in matches})) != 1:
-            raise conflict(
+            raise conflict_error(
                 f'{number or "no"} requests to join match "{decision.guest}"',
                 "give the id that the mailbox shows",
             )
         for box, person in matches:
             await box.decide_on_guest(person, admits=decision.admit)
             if decision.admit and person not in self._people.view.members(circle.id):
-                raise conflict(f"{circle.name} is full, or the link was withdrawn", "the guest was refused")
+                raise conflict_error(
+                    f"{circle.name} is full, or the link was withdrawn", "the guest was refused"
+                )
 
     def find(self, ref: str) -> Mailbox | None:
         if (circle := self._find_known_circle(ref)) is None:
@@ -155,7 +157,7 @@ class MailboxService:
         _check_not_section(circle)
         if hint is not None:
             hint = _checked_hint(hint)
-            find_own_circle(self._people.view, ref)
+            find_managed_circle(self._people.view, ref)
         saved = SavedMailbox(
             0, address, self._env.now(), circle.id if circle else None, " ".join(ref.split())
         )
@@ -188,8 +190,8 @@ class MailboxService:
                 (not current_hint and not box.waits_until) or hint not in (None, current_hint)
             ):
                 if me not in circle.admins:
-                    admins = self._people.view.listed(circle.admins, " or ") or "an admin"
-                    raise conflict(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
+                    admins = self._people.view.join_names(circle.admins, " or ") or "an admin"
+                    raise conflict_error(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
                 await self._write_mailbox_change(
                     circle, hint or _default_hint(box.saved.address), moves=moves
                 )
@@ -219,7 +221,9 @@ class MailboxService:
             (other.saved.circle, other.saved.address) == (circle.id, address) for other in self.current_boxes
         )
         if covers and not is_known and not any(cover and cover.secret in log for cover in covers):
-            raise question(f'"{address}" has the mailbox of another team', f"name the place of {circle.name}")
+            raise confirmation_error(
+                f'"{address}" has the mailbox of another team', f"name the place of {circle.name}"
+            )
 
     def _is_move(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
         """Tell whether naming a place moves the mailbox. Raise DomainError if it may split the team."""
@@ -233,12 +237,12 @@ class MailboxService:
         if is_new_hint:
             return is_in_use or is_doubtful or not is_ours
         if has_move_notice(team, box.entries) and not members_who_followed(team, box.entries):
-            raise conflict(
+            raise conflict_error(
                 f'the mailbox of {team.name} has moved away from "{address}"',
                 f"name its new place: {team.mailbox_hint}",
             )
         if (is_doubtful or (old and not is_ours)) and not yes:
-            raise question(
+            raise confirmation_error(
                 f'"{address}" may not be the place where the members of {team.name} look now',
                 "let it finish syncing; an admin moves the mailbox by giving a new hint too",
             )
@@ -269,10 +273,10 @@ class MailboxService:
         return replace(state, undecided=undecided)
 
     async def end_for_team(self, ref: str) -> MailboxState:
-        circle = find_own_circle(self._people.view, ref)
+        circle = find_managed_circle(self._people.view, ref)
         _check_not_section(circle)
         if not state_from_log(self._people.view, circle).hint:
-            raise conflict(f"{circle.name} has no mailbox", "nothing was changed")
+            raise conflict_error(f"{circle.name} has no mailbox", "nothing was changed")
         box = self.find(ref)
         undecided = (await self.state(box)).undecided if box else ()
         await self._write_mailbox_change(circle, "")
@@ -367,15 +371,15 @@ class MailboxService:
         move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
         def work(db: sqlite3.Connection) -> list[Record]:
-            membership(stored(db, circle)).as_team(db, self._env)
+            membership(reload_circle(db, circle)).as_team(db, self._env)
             return TeamWriter(db, self._env, circle.id).finish(*move, acts.SetMailbox(hint))
 
-        await self._people.circles_changed(await self._env.store.write(work))
+        await self._people.on_circles_changed(await self._env.store.write(work))
 
     def _find_known_circle(self, ref: str) -> AnyCircle | None:
         view = self._people.view
-        for circles in (view.circles, view.offered, view.teams):
-            if circles_called(circles, view, " ".join(ref.split())):
+        for circles in (view.circles, view.joinable_circles, view.teams):
+            if match_circles(circles, view, " ".join(ref.split())):
                 return find_circle(view, ref, circles)
         return None
 
@@ -392,7 +396,7 @@ def _is_same_team(old: SavedMailbox, new: SavedMailbox) -> bool:
 
 def _check_not_section(circle: AnyCircle | None) -> None:
     if circle is not None and followed_team(circle):
-        raise conflict(f"{circle.name} is a section, and uses the mailbox of its team", "name the team")
+        raise conflict_error(f"{circle.name} is a section, and uses the mailbox of its team", "name the team")
 
 
 def _checked_hint(hint: str) -> str:

@@ -101,7 +101,7 @@ class NeighbourCandidates:
             near=author in view.neighbours or author in self._uninformed_members(),
             holds=stored_authors,
             sections=view.shared_sections.get(author, frozenset()),
-            is_newly_added=author in view.picked,
+            is_newly_added=author in view.new_section_members,
         )
 
     async def update_stored_authors(self) -> None:

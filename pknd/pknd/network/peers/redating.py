@@ -16,9 +16,14 @@ from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.sync.service import Sync
-from pknd.social.circles.legacy.abilities import Ability, lacking
-from pknd.social.people.future_members import future_kinds, has_joined_after, redate_kind
-from pknd.social.people.future_records import NotRepeated, future_items, redate, replaced_rows
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
+from pknd.social.people.future_members import future_dated_kinds, has_joined_after, redate_kind
+from pknd.social.people.future_records import (
+    IneffectiveCopy,
+    future_dated_items,
+    redate_item,
+    replaced_future_rows,
+)
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -54,7 +59,11 @@ class DateRepairer:
 
         def is_due(db: sqlite3.Connection) -> bool:
             now = env.now()
-            return bool(future_kinds(db, env, now) or future_items(db, env, now) or replaced_rows(db, now))
+            return bool(
+                future_dated_kinds(db, env, now)
+                or future_dated_items(db, env, now)
+                or replaced_future_rows(db, now)
+            )
 
         while True:
             await self._wakeup.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
@@ -72,8 +81,8 @@ class DateRepairer:
         now = env.now() - clock_offset_ms
 
         def work(db: sqlite3.Connection) -> list[Alert]:
-            items = future_items(db, env, now)
-            names = [_KIND_LABELS[kind] for kind in future_kinds(db, env, now) if kind in _KIND_LABELS]
+            items = future_dated_items(db, env, now)
+            names = [_KIND_LABELS[kind] for kind in future_dated_kinds(db, env, now) if kind in _KIND_LABELS]
             names += (_describe_item(db, item) for item in items[:_MAX_NAMED_ITEMS])
             if not names or (view.neighbours == {view.me} and len(devices_of(db, view.me)) < 2):
                 return self._old_release_alerts(db, now + REFUSED_AHEAD_MS)
@@ -107,7 +116,9 @@ class DateRepairer:
             subject = "your removal of a computer, which was made"
         else:
             return []
-        outdated_people = view.listed(lacking(db, view.neighbours, Ability.DEVICES_OF_ANY_DATE))
+        outdated_people = view.join_names(
+            people_without_ability(db, view.neighbours, Ability.DEVICES_OF_ANY_DATE)
+        )
         text = f"the older pkn of {outdated_people} ignores {subject} under a wrong date"
         return [Alert("dated-ahead", text, "ask them to update pkn")] if outdated_people else []
 
@@ -120,14 +131,14 @@ class DateRepairer:
 
     async def _repair_members(self) -> None:
         env = self._env
-        removal = await env.store.write(lambda db: remove_records(db, replaced_rows(db, env.now())))
-        kinds = await env.store.read(lambda db: future_kinds(db, env, env.now()))
+        removal = await env.store.write(lambda db: remove_records(db, replaced_future_rows(db, env.now())))
+        kinds = await env.store.read(lambda db: future_dated_kinds(db, env, env.now()))
         repaired_kinds = [
             kind for kind in kinds if await self._try_repair(partial(redate_kind, env=env, kind=kind))
         ]
         if repaired_kinds or removal.records:
             log.event("clock.redated", kinds=" ".join(repaired_kinds))
-            await self._people.circles_changed(())
+            await self._people.on_circles_changed(())
         if "device" in repaired_kinds or "grant" in repaired_kinds:
             # Peers remember what they have refused, and get past keys once a connection.
             self._sync.reconnect()
@@ -135,16 +146,16 @@ class DateRepairer:
     async def _repair_items(self) -> None:
         env = self._env
         for batch in slice_into_batches(
-            await env.store.read(lambda db: future_items(db, env, env.now())), _BATCH_SIZE
+            await env.store.read(lambda db: future_dated_items(db, env, env.now())), _BATCH_SIZE
         ):
-            writes = (self._try_repair(partial(redate, env=env, item=item)) for item in batch)
+            writes = (self._try_repair(partial(redate_item, env=env, item=item)) for item in batch)
             if await self._may_repair() and (repaired_count := sum(await asyncio.gather(*writes))):
                 log.event("clock.redated", items=repaired_count)
 
     async def _try_repair(self, repair: Callable[[sqlite3.Connection], list[Record]]) -> bool:
         try:
             self._sync.announce(await self._env.store.write(repair))
-        except (NotRepeated, RecordError, BadEncoding, DiskFull):
+        except (IneffectiveCopy, RecordError, BadEncoding, DiskFull):
             # The alert goes on naming it.
             return False
         return True

@@ -271,7 +271,7 @@ class PeerDirectory:
         """
         author = await self._env.store.read(lambda db: author_of(db, actual_device))
         view = self._people.view
-        if author is None or not view.circles_with(author) or (author, actual_device) in view.removed:
+        if author is None or not view.circles_with(author) or (author, actual_device) in view.removed_devices:
             return
         if self._candidates.author_of(actual_device) is None:
             self._candidates.add_device(actual_device, author)
@@ -433,7 +433,7 @@ class PeerDirectory:
             distance=None if author is None else view.distances.get(author),
             circles=view.circles_with(author),
             former_circles=view.circles_left_by(author),
-            met_in=() if author is None else view.met_in.get(author, ()),
+            met_in=() if author is None else view.past_shared_circles.get(author, ()),
             state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,
             found=Found(found_by),
             addresses=addresses,

@@ -145,7 +145,7 @@ class ColleagueAddresses:
             (contact, listener)
             for contact, listener in colleagues
             if contact.device != connection.peer.device
-            and (contact.author, contact.device) not in view.removed
+            and (contact.author, contact.device) not in view.removed_devices
             and contact.author not in view.blocked
             and any(contact.author in people for people in shared_circles)
             and is_beside(listener, connection.address)

@@ -107,7 +107,7 @@ class Friends:
 
     def _introducible_contacts(self, connection: Connection, contacts: set[m.Contact]) -> list[m.Contact]:
         """Select the devices that a peer may bring. A stolen one must not learn this machine's address."""
-        wanted, removed = self.wanted_through(connection), self._people.view.removed
+        wanted, removed = self.wanted_through(connection), self._people.view.removed_devices
         return [
             contact
             for contact in contacts

@@ -9,7 +9,7 @@ from pkn_protocol.channel.messages import Contact
 from pkn_protocol.records.model import Record
 from pknd.network.channel.connection import Connection
 from pknd.network.reach.meetings import MeetingScheduler
-from pknd.social.circles.holders import present_copies
+from pknd.social.circles.holders import valid_copies
 from pknd.storage.store.contents.circle_contents import read_copy_holders
 
 _MAX_DIALLED_HOLDERS = 4
@@ -24,7 +24,7 @@ async def reach_holder(meetings: MeetingScheduler, record: Record) -> None:
     copies_by_version = await env.store.read(
         lambda db: read_copy_holders(db, now=env.now(), for_version=record.id)
     )
-    copies = present_copies(
+    copies = valid_copies(
         {**copies_by_version.get(record.id, {}), (record.author, record.by): 0}, members, view
     )
     contacts = [Contact(device, author) for author, device in copies if device != env.keys.device]

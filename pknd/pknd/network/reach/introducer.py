@@ -151,7 +151,7 @@ class Introducer:
         raise Declined
 
     def _is_served(self, connection: Connection) -> bool:
-        if (connection.peer.author, connection.peer.device) in self._people.view.removed:
+        if (connection.peer.author, connection.peer.device) in self._people.view.removed_devices:
             return False
         view = self._people.view
         if self._served_cache[0] is not view:

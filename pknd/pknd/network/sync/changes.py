@@ -25,12 +25,18 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.social.circles.confirmations import note_confirmed, pending_removals
-from pknd.social.circles.legacy.abilities import Ability, lacks
-from pknd.social.circles.resealing import resealing_due, seal_again
-from pknd.social.circles.sections import automatic_removals, remove_due_people
-from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, people_to_tell, take_pulled
-from pknd.social.circles.team_upkeep import keep_up, upkeep_due
+from pknd.social.circles.confirmations import mark_confirmed, unconfirmed_removals
+from pknd.social.circles.legacy.abilities import Ability, lacks_ability
+from pknd.social.circles.resealing import needs_resealing, reseal_records
+from pknd.social.circles.sections import automatic_removals, remove_stale_members
+from pknd.social.circles.team_pulls import (
+    PullReply,
+    PullResult,
+    answer_pull,
+    ingest_pull_reply,
+    people_to_notify,
+)
+from pknd.social.circles.team_upkeep import needs_upkeep, run_upkeep
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -86,7 +92,7 @@ class ChangeExchange:
             # A stranger could invent a circle, and have this machine dial its people.
             known_circles = recorded_circles(db, view.me)
             return {
-                team.id: people_to_tell(db, env, team) for team in former_teams if team.id in known_circles
+                team.id: people_to_notify(db, env, team) for team in former_teams if team.id in known_circles
             }
 
         disputes = await env.store.read(work) if former_teams else {}
@@ -101,12 +107,14 @@ class ChangeExchange:
     async def write_due_changes(self) -> None:
         """Write the changes and rosters that are due."""
         env, view = self._env, self._people.view
-        if view.due and await env.store.read(partial(automatic_removals, env=env)):
-            await self._people.circles_changed(await env.store.write(partial(remove_due_people, env=env)))
+        if view.stale_members and await env.store.read(partial(automatic_removals, env=env)):
+            await self._people.on_circles_changed(
+                await env.store.write(partial(remove_stale_members, env=env))
+            )
         for circle in view.teams.keys() & view.circles.keys():
-            for is_due, write in ((upkeep_due, keep_up), (resealing_due, seal_again)):
+            for is_due, write in ((needs_upkeep, run_upkeep), (needs_resealing, reseal_records)):
                 if await env.store.read(partial(is_due, env=env, circle=circle)):
-                    await self._people.circles_changed(
+                    await self._people.on_circles_changed(
                         await env.store.write(partial(write, env=env, circle=circle))
                     )
 
@@ -137,7 +145,7 @@ class ChangeExchange:
             *(
                 exchange(connection)
                 for connection in connections
-                if not lacks(connection.peer.agent, Ability.TEAM_LOG)
+                if not lacks_ability(connection.peer.agent, Ability.TEAM_LOG)
             )
         )
         return compared_members
@@ -145,7 +153,7 @@ class ChangeExchange:
     async def answer(self, connection: Connection, request: m.Changed | m.Pull) -> AsyncIterator[m.Changes]:
         if isinstance(request, m.Changed):
             with suppress(TimeoutError):
-                yield m.Changes(refused=(await self._pull(connection, request.circle)).refused)
+                yield m.Changes(refused=(await self._pull(connection, request.circle)).has_refusals)
             return
         with_keys = self._people.may_get_key(request.circle, connection.peer.author)
         full_reply = await self._env.store.read(
@@ -163,9 +171,9 @@ class ChangeExchange:
         Raises:
             ConnectionClosed, TimeoutError.
         """
-        return (await self._pull(connection, circle, wanted=wanted)).compared
+        return (await self._pull(connection, circle, wanted=wanted)).is_up_to_date
 
-    async def _pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> Outcome:
+    async def _pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> PullResult:
         view, author = self._people.view, connection.peer.author
         slot = nullcontext() if wanted or author in view.neighbours else self._stranger_slots
         async with (
@@ -186,15 +194,15 @@ class ChangeExchange:
                 )
                 await connection.close(CloseCode.BAD_RECORD, "a change that is not valid")
                 raise ConnectionClosed(str(error)) from error
-            if not (pulled.changes or pulled.member or pulled.secrets):
-                return Outcome()
+            if not (pulled.changes or pulled.is_member or pulled.secrets):
+                return PullResult()
             wanted = wanted or circle in view.circles or author == view.me or author in view.trusted
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
             return await asyncio.shield(
                 self._tasks.begin(self._store_pulled(connection, pulled, wanted=wanted))
             )
 
-    def _verify_replies(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> Pulled:
+    def _verify_replies(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> PullReply:
         changes = verified_changes(
             (block for reply in replies for block in reply.blocks), team.log if team else ()
         )
@@ -202,14 +210,14 @@ class ChangeExchange:
         secrets = {
             cid: secret for cid, box in boxes.items() if (secret := self._env.keys.device_key.open_box(box))
         }
-        return Pulled(circle, changes, secrets, any(reply.member for reply in replies))
+        return PullReply(circle, changes, secrets, any(reply.member for reply in replies))
 
-    async def _store_pulled(self, connection: Connection, pulled: Pulled, *, wanted: bool) -> Outcome:
+    async def _store_pulled(self, connection: Connection, pulled: PullReply, *, wanted: bool) -> PullResult:
         outcome = await self._env.store.write(
-            lambda db: take_pulled(db, self._env, connection.peer, pulled, wanted=wanted)
+            lambda db: ingest_pull_reply(db, self._env, connection.peer, pulled, is_requested=wanted)
         )
-        if outcome.new:
-            await self._people.circles_changed(())
+        if outcome.has_new_data:
+            await self._people.on_circles_changed(())
         self._upkeep_due.set()
         return outcome
 
@@ -217,7 +225,7 @@ class ChangeExchange:
         wakeup, sent_offers = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
         resync_at, backoff = self._env.monotonic() + _RESYNC_SECONDS, _RETRY_SECONDS
         with suppress(ConnectionClosed):
-            while not lacks(connection.peer.agent, Ability.TEAM_LOG):
+            while not lacks_ability(connection.peer.agent, Ability.TEAM_LOG):
                 if self._env.monotonic() >= resync_at:
                     sent_offers, resync_at = {}, self._env.monotonic() + _RESYNC_SECONDS
                 timeout = _RESYNC_SECONDS
@@ -270,8 +278,8 @@ class ChangeExchange:
             and not reply.refused
         ):
             with suppress(DiskFull):
-                if pending := await store.read(lambda db: pending_removals(db, me, team)):
-                    await store.write(lambda db: note_confirmed(db, pending))
+                if pending := await store.read(lambda db: unconfirmed_removals(db, me, team)):
+                    await store.write(lambda db: mark_confirmed(db, pending))
         return reply
 
 

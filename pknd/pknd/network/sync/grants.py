@@ -19,9 +19,9 @@ from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.connection import Connection
 from pknd.social.circles.membership import membership
-from pknd.social.circles.rosters import farewells_for, keys_for, past_rosters, take_rosters
+from pknd.social.circles.rosters import farewell_records, ingest_rosters, key_grants_for_device, past_rosters
 from pknd.social.people.service import People
-from pknd.social.trust.own_circles import TRUSTED, granted_devices, known_epoch
+from pknd.social.trust.own_circles import TRUSTED, granted_devices, read_current_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.ingest import IngestStatus, ingest
@@ -59,7 +59,7 @@ class GrantExchange:
         """
         view, author = self._people.view, connection.peer.author
         blocks: dict[bytes, None] = {}
-        if (author, connection.peer.device) in view.removed:
+        if (author, connection.peer.device) in view.removed_devices:
             return []
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
@@ -82,8 +82,8 @@ class GrantExchange:
                 blocks |= dict.fromkeys(
                     await self._read_key_grants(named_circle, due_tags, connection.peer.device)
                 )
-        if view.circles or view.offered:
-            blocks |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
+        if view.circles or view.joinable_circles:
+            blocks |= dict.fromkeys(await self._env.store.read(lambda db: farewell_records(db, author)))
         if not blocks:
             return []
 
@@ -99,11 +99,13 @@ class GrantExchange:
     async def _read_key_grants(
         self, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
     ) -> list[bytes]:
-        return await self._env.store.read(lambda db: list(keys_for(db, self._env, circle, tags, device)))
+        return await self._env.store.read(
+            lambda db: list(key_grants_for_device(db, self._env, circle, tags, device))
+        )
 
     async def _ensure_grants(self, circle: str, device: DeviceId) -> Sequence[Record]:
         def read_grants(db: sqlite3.Connection) -> list[Record]:
-            epoch = known_epoch(db, me, circle)
+            epoch = read_current_key(db, me, circle)
             # The boxes tell their holders alone for whom they are.
             if epoch is None or device not in granted_devices(db, epoch.tag):
                 return []
@@ -112,7 +114,7 @@ class GrantExchange:
         me = self._people.view.me
         grants = await self._env.store.read(read_grants)
         if not grants:
-            await self._people.admit_members(circle)
+            await self._people.grant_current_key(circle)
             grants = await self._env.store.read(read_grants)
         return grants
 
@@ -171,7 +173,7 @@ class GrantExchange:
                 "sync.bad_grant", LogLevel.WARNING, device=connection.peer.device.hex(), error=str(error)
             )
             return False
-        now, known_people = self._env.now(), self._people.view.near | {connection.peer.author}
+        now, known_people = self._env.now(), self._people.view.trust_network | {connection.peer.author}
         blocked = self._people.view.blocked
 
         def work(db: sqlite3.Connection) -> bool:
@@ -180,7 +182,7 @@ class GrantExchange:
             admitted = [
                 pair for pair in received if _is_forwarded_key(pair[0]) or cap_check.try_admit(pair[0])
             ]
-            has_news = take_rosters(
+            has_news = ingest_rosters(
                 db, self._env, [pair for pair in admitted if is_about_named_circle(pair[0])]
             )
             has_news |= _store_removals(

@@ -309,7 +309,9 @@ def may_deliver(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> 
     audience = inner.audience or ""
     if peer == view.me:
         return True
-    circles = [circle for circle in (*view.circles.values(), *view.offered.values()) if tag in circle.epochs]
+    circles = [
+        circle for circle in (*view.circles.values(), *view.joinable_circles.values()) if tag in circle.epochs
+    ]
     if not circles:
         return name_in(audience) is None
     return any(

@@ -35,7 +35,7 @@ async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callab
     sent_ids: set[Cid] = set()
     await peer.proofs_received.wait()
     while True:
-        holders = await store.read(partial(key_holders, only=author))
+        holders = await store.read(partial(key_holders, only_person=author))
         tags = {tag for tag, people in holders.items() if author in people and not has_proven(tag)}
         if tags:
             sent_ids, blocks = await store.read(partial(_unsent_retractions, tags=tags, sent_ids=sent_ids))

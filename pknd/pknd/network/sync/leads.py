@@ -13,7 +13,7 @@ from pkn_protocol.trust.leads import LIST_LIFETIME_MS, LeadList
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
-from pknd.social.trust.leads import named_friends
+from pknd.social.trust.leads import friends_given_as_leads
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.forgetting import forget_lead
@@ -90,7 +90,7 @@ class LeadKeeper:
                 or now - lead_list.last_connected >= LIST_LIFETIME_MS
             ]
             has_own_list_changed = (
-                named_friends(db, view, self._people.give_leads) != view.partners.own_friends
+                friends_given_as_leads(db, view, self._people.give_leads) != view.partners.own_friends
             )
             return new_lists, ended_lists, has_own_list_changed or any(plan_lead_hiding(db, view.leads, ()))
 
@@ -118,7 +118,7 @@ class LeadKeeper:
     def _forget_lead(self, db: sqlite3.Connection, author: AuthorId, *, is_final: bool) -> None:
         # A list or the user may have named the author meanwhile.
         view = self._people.view
-        if author in view.leads or author in view.known or not is_hidden_lead(db, author):
+        if author in view.leads or author in view.known_people or not is_hidden_lead(db, author):
             return
         # The first pass has chosen the retractions, while their copies were still known.
         forget_lead(db, author, with_retractions=not is_final)

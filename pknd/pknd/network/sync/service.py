@@ -47,8 +47,8 @@ from pknd.network.sync.store_reads import (
     read_records,
     read_rows,
 )
-from pknd.social.circles.admin_rights import apply_former_admins, former_admins_due
-from pknd.social.circles.departures import apply_departures, departures_due
+from pknd.social.circles.admin_rights import find_former_admin_updates, update_former_admins
+from pknd.social.circles.departures import apply_departures, pending_departures
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -105,7 +105,7 @@ class Sync:
         self._intake = Intake(
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
-            near=lambda: people.view.near,
+            near=lambda: people.view.trust_network,
             quota=self.shares.quota,
             caps=self.shares.caps,
             circle_quota=self.shares.circle_quota,
@@ -155,10 +155,10 @@ class Sync:
     async def ingest_bundle(self, blocks: Sequence[bytes], packer: AuthorId) -> IngestResult:
         """Store records of a file that somebody has packed, by the rules for a peer of that person."""
         view = self._people.view
-        if packer not in view.former | view.trusted | view.blocked | {view.me}:
+        if packer not in view.former_contacts | view.trusted | view.blocked | {view.me}:
             await self._env.store.write(lambda db: remember_acquaintances(db, [packer]))
             await self._people.refresh()
-        wanted_authors = (view.near | {packer}) - view.blocked
+        wanted_authors = (view.trust_network | {packer}) - view.blocked
         result = await self._intake.check_and_store(
             blocks, wanted_authors.__contains__, partial(may_deliver, view, packer)
         )
@@ -208,7 +208,7 @@ class Sync:
         return not any(
             self._is_behind(self._peers_by_connection.get(connection), compared=compared)
             for connection in self._network.connections.values()
-            if connection.peer.author in view.distances or connection.peer.author in view.writers
+            if connection.peer.author in view.distances or connection.peer.author in view.all_time_colleagues
         )
 
     async def wait_until_caught_up(self, seconds: float, *, compared: bool = False) -> bool:
@@ -246,7 +246,9 @@ class Sync:
         if peer is None:
             return frozenset()
         return frozenset(
-            author for author in self._people.view.near if self._node.brings(peer.connection_id, author)
+            author
+            for author in self._people.view.trust_network
+            if self._node.brings(peer.connection_id, author)
         )
 
     def knows_other_authors(self, connection: Connection) -> bool:
@@ -467,7 +469,7 @@ class Sync:
             view = self._people.view
             accepts_sealed = partial(is_late_retraction, view, self._epochs)
             checked = await self._intake.check(
-                sealed, (view.neighbours | view.former).__contains__, accepts_sealed
+                sealed, (view.neighbours | view.former_contacts).__contains__, accepts_sealed
             )
             result = await self._intake.store(checked)
             self.announce(result.added)
@@ -626,10 +628,10 @@ class Sync:
         store, view = self._env.store, self._people.view
 
         def apply(db: sqlite3.Connection) -> bool:
-            return apply_departures(db, self._people.view) | apply_former_admins(db, self._people.view)
+            return apply_departures(db, self._people.view) | update_former_admins(db, self._people.view)
 
         if bool(view.circles) and await store.read(
-            lambda db: bool(departures_due(db, view) or former_admins_due(db, view))
+            lambda db: bool(pending_departures(db, view) or find_former_admin_updates(db, view))
         ):
             try:
                 if await store.write(apply):
@@ -659,7 +661,7 @@ class Sync:
             forbidden_tags = (
                 tag for tag in self._epochs if tag not in circles or not circles[tag].may_include(author)
             )
-            if (author, peer.connection.peer.device) in self._people.view.removed:
+            if (author, peer.connection.peer.device) in self._people.view.removed_devices:
                 peer.enqueue(e.Close(peer.connection_id, CloseCode.BLOCKED, REMOVED_BY_OWNER))
             elif any(self._node.may_see(peer.connection_id, tag) for tag in forbidden_tags):
                 peer.enqueue(e.Close(peer.connection_id, CloseCode.GOING_AWAY, "connecting again"))
@@ -674,7 +676,7 @@ class Sync:
         for tag, epoch in self._epochs.items():
             if (circle := circles_by_tag.get(tag)) is not None:
                 members, former = circle.members, circle.former
-                if due_removals := view.due.get(circle.id):
+                if due_removals := view.stale_members.get(circle.id):
                     members, former = members - due_removals, former | due_removals
                 owner = circle.owner if circle.owner in view.members(circle.id) else view.me
                 ended = circle.has_epoch_ended(tag)

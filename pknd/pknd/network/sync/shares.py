@@ -72,7 +72,12 @@ class DiskShares:
     def quota(self, author: AuthorId) -> Quota | None:
         """Return how much of an author's newest records is kept; None: they have no quota of their own."""
         view = self._people.view
-        if author == view.me or author in view.former or author in view.writers or author in view.leads:
+        if (
+            author == view.me
+            or author in view.former_contacts
+            or author in view.all_time_colleagues
+            or author in view.leads
+        ):
             return None
         return self._base_quota(author)
 
@@ -84,13 +89,13 @@ class DiskShares:
 
     def has_gained_room(self, db: sqlite3.Connection) -> bool:
         """Tell whether there is room again for records that were cut off in a circle."""
-        return bool(self.circle_quota().liftable_authors(db, self._people.view.writers))
+        return bool(self.circle_quota().liftable_authors(db, self._people.view.all_time_colleagues))
 
     def lift_floors(self, db: sqlite3.Connection) -> None:
         """Take away the floors of the authors who have room again."""
         view = self._people.view
-        lift_floors(db, self.quota, excluded=view.writers.union(view.leads))
-        self.circle_quota().lift_floors(db, view.writers)
+        lift_floors(db, self.quota, excluded=view.all_time_colleagues.union(view.leads))
+        self.circle_quota().lift_floors(db, view.all_time_colleagues)
 
     def caps(self, author: AuthorId) -> Caps | None:
         """Return the caps of an author; None for the user."""
@@ -100,13 +105,14 @@ class DiskShares:
         if view.trust(author) is Trust.TRUSTED:
             return Caps(close_cap(max_disk, max_disk=max_disk))
         share_bytes = self._base_quota(author).bytes
-        if author in view.former and author in view.writers:
+        if author in view.former_contacts and author in view.all_time_colleagues:
             return Caps(
                 close_cap(share_bytes, max_disk=max_disk), max(share_bytes, circles_room(max_disk) // 2)
             )
-        if author in view.former or self._is_member(author):
+        if author in view.former_contacts or self._is_member(author):
             return Caps(
-                close_cap(share_bytes, max_disk=max_disk), share_bytes if author in view.former else None
+                close_cap(share_bytes, max_disk=max_disk),
+                share_bytes if author in view.former_contacts else None,
             )
         return Caps(
             distant_cap(
@@ -156,18 +162,18 @@ class DiskShares:
 
     def _pause_conditions(self, author: AuthorId) -> object:
         view = self._people.view
-        removed_count = sum(owner == author for owner, _ in view.removed)
+        removed_count = sum(owner == author for owner, _ in view.removed_devices)
         return view.trust(author), self._is_member(author), self._max_disk(), removed_count
 
     def _is_member(self, author: AuthorId) -> bool:
-        return author in self._people.view.writers
+        return author in self._people.view.all_time_colleagues
 
     def _base_quota(self, author: AuthorId) -> Quota:
         view, max_disk = self._people.view, self._max_disk()
         quotas = [view.quotas[author]] if author in view.quotas else []
-        if author in view.former:
-            quotas.append(member_quota(len(view.former), max_disk=max_disk))
+        if author in view.former_contacts:
+            quotas.append(member_quota(len(view.former_contacts), max_disk=max_disk))
         elif not quotas and self._is_member(author):
-            quotas.append(member_quota(len(view.companions), max_disk=max_disk))
+            quotas.append(member_quota(len(view.circle_only_people), max_disk=max_disk))
         fallback = stranger_quota(len(self.strangers), max_disk=max_disk)
         return max(quotas, key=lambda quota: quota.bytes, default=fallback)

@@ -15,13 +15,13 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.social.circles.arguments import any_circle, found_people
-from pknd.social.circles.continuations import offers
-from pknd.social.circles.legacy.abilities import Ability, lacking
+from pknd.social.circles.arguments import find_any_circle, resolve_people
+from pknd.social.circles.continuations import continuation_offers
+from pknd.social.circles.description import describe_circle, with_presence
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
 from pknd.social.circles.membership import Membership, membership
-from pknd.social.circles.section_checks import under_their_teams
-from pknd.social.circles.shown import shown_circle, with_presence
-from pknd.social.circles.work_report import circle_work
+from pknd.social.circles.section_checks import sort_sections_after_teams
+from pknd.social.circles.work_report import build_work_report
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
@@ -34,8 +34,8 @@ class PeopleCallbacks(CurrentView, Protocol):
 
     online: Callable[[], frozenset[AuthorId]]
 
-    async def circles_changed(self, grants: Sequence[Record]) -> None: ...
-    async def release_circles(self, circles: Iterable[str]) -> None: ...
+    async def on_circles_changed(self, grants: Sequence[Record]) -> None: ...
+    async def release_circle_keys(self, circles: Iterable[str]) -> None: ...
 
 
 class CircleCommands:
@@ -47,107 +47,133 @@ class CircleCommands:
         people: PeopleCallbacks,
         *,
         # Syncs a circle's member list with the connected members, and returns the members reached.
-        compare: Callable[[str], Awaitable[set[AuthorId]]],
-        tell_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],  # Asks to leave or return.
+        sync_members: Callable[[str], Awaitable[set[AuthorId]]],
+        notify_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],  # Asks to leave or return.
         ask_for_copies: Callable[[], None],  # Asks members to copy the user's items.
         # Takes the records that former members left in a circle's mailbox.
-        take_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
+        ingest_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
         # Names the computers of these people that refuse a change for its date.
         clock_warnings: Callable[[Collection[AuthorId]], list[str]] = lambda people: [],
     ) -> None:
-        self._compare, self._tell_admins, self._ask_for_copies = compare, tell_admins, ask_for_copies
-        self._take_unread, self._clock_warnings = take_unread, clock_warnings
+        self._sync_members, self._notify_admins, self._ask_for_copies = (
+            sync_members,
+            notify_admins,
+            ask_for_copies,
+        )
+        self._ingest_unread, self._clock_warnings = ingest_unread, clock_warnings
         self._env = env
         self._people = people
 
-    async def circles(self, *, counted: bool = True) -> Circles:
-        """List the user's circles by name, then those the user could join. If `counted`, count items too."""
+    async def circles(self, *, with_counts: bool = True) -> Circles:
+        """List the user's circles by name, then those the user could join.
+
+        If `with_counts`, count items too.
+        """
         view = self._people.view
 
-        def work(db: sqlite3.Connection) -> Circles:
-            known = [
+        def describe_all(db: sqlite3.Connection) -> Circles:
+            circles = [
                 *view.circles.values(),
-                *(one for one in view.offered.values() if membership(one).is_offered(db, view.me)),
+                *(
+                    circle
+                    for circle in view.joinable_circles.values()
+                    if membership(circle).is_joinable(db, view.me)
+                ),
             ]
-            listed = {one.id for one in known}
-            known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
-            known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
+            listed_ids = {circle.id for circle in circles}
+            circles += [
+                offer
+                for offer in continuation_offers(db, view.me, view.blocked)
+                if offer.id not in listed_ids
+            ]
+            circles.sort(
+                key=lambda circle: (circle.id not in view.circles, circle.name.casefold(), circle.owner)
+            )
             return Circles(
-                tuple(shown_circle(db, view, one, counted=counted) for one in under_their_teams(known))
+                tuple(
+                    describe_circle(db, view, circle, with_counts=with_counts)
+                    for circle in sort_sections_after_teams(circles)
+                )
             )
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(describe_all)
 
-    async def circle(self, ref: str, *, copies: bool = True) -> Circle:
+    async def circle(self, ref: str, *, count_copies: bool = True) -> Circle:
         view = self._people.view
         online = self._people.online() | {view.me}
-        found = await self._env.store.read(lambda db: any_circle(db, view, ref))
+        circle = await self._env.store.read(lambda db: find_any_circle(db, view, ref))
 
-        def work(db: sqlite3.Connection) -> Circle:
-            kept = (
-                circle_work(db, view, found.id, now=self._env.now(), copies=copies)
-                if found.id in view.circles
+        def describe(db: sqlite3.Connection) -> Circle:
+            report = (
+                build_work_report(db, view, circle.id, now=self._env.now(), count_copies=count_copies)
+                if circle.id in view.circles
                 else None
             )
-            invitations = membership(found).invitations(db, view.me, self._env.now())
-            shown = with_presence(db, shown_circle(db, view, found), online)
-            return replace(shown, work=kept, links=len(invitations))
+            invitations = membership(circle).invitations(db, view.me, self._env.now())
+            description = with_presence(db, describe_circle(db, view, circle), online)
+            return replace(description, work=report, links=len(invitations))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(describe)
 
-    async def named_people(self, request: CircleRequest, *, blocked: bool = False) -> list[AuthorId]:
+    async def requested_people(
+        self, request: CircleRequest, *, allow_blocked: bool = False
+    ) -> list[AuthorId]:
         if not request.people:
             raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
         view = self._people.view
-        return await self._env.store.read(lambda db: found_people(db, view, request.people, blocked=blocked))
+        return await self._env.store.read(
+            lambda db: resolve_people(db, view, request.people, allow_blocked=allow_blocked)
+        )
 
-    async def present(self, circle: AnyCircle) -> Circle:
+    async def describe_latest(self, circle: AnyCircle) -> Circle:
         view = self._people.view
-        known = view.circles.get(circle.id) or view.offered.get(circle.id) or circle
-        return await self._env.store.read(lambda db: shown_circle(db, view, known))
+        latest = view.circles.get(circle.id) or view.joinable_circles.get(circle.id) or circle
+        return await self._env.store.read(lambda db: describe_circle(db, view, latest))
 
     async def change_members(
-        self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
+        self, circle: AnyCircle, write_change: Callable[[sqlite3.Connection, Membership], list[Record] | None]
     ) -> set[AuthorId]:
         """Run a function that changes a circle's members. Return the members who were told of the change."""
 
         def change(db: sqlite3.Connection) -> list[Record] | None:
-            records = work(db, membership(stored(db, circle)))
+            records = write_change(db, membership(reload_circle(db, circle)))
             if records and removed_at(db, self._env.keys.author, self._env.keys.device) is not None:
                 raise DomainError(
                     ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
                 )
             return records
 
-        await self._compare(circle.id)
+        await self._sync_members(circle.id)
         records = await self._env.store.write(change)
-        return set() if records is None else await self.announce(circle.id, records)
+        return set() if records is None else await self.announce_change(circle.id, records)
 
-    async def delays(self, circle: str) -> list[str]:
+    async def roster_date_warnings(self, circle: str) -> list[str]:
         """Warn of members who refuse a new roster for its date. A team's log has no dates that decide."""
         view = self._people.view
         if circle in view.teams:
             return []
         members, read = view.members(circle), self._env.store.read
-        said = self._clock_warnings(members)
+        warnings = self._clock_warnings(members)
         # In a release that took the original of a corrected roster, that outranks this one.
         if (await read(ROSTER_CORRECTED_AT.of(circle).get) or 0) > self._env.now() and (
-            old := await read(lambda db: lacking(db, members, Ability.CORRECTED_ROSTERS))
+            outdated := await read(lambda db: people_without_ability(db, members, Ability.CORRECTED_ROSTERS))
         ):
-            said.append(
-                f"the older pkn of {view.listed(old)} may ignore this change,"
+            warnings.append(
+                f"the older pkn of {view.join_names(outdated)} may ignore this change,"
                 " since an earlier one had a wrong date; ask them to update pkn"
             )
-        return said
+        return warnings
 
-    async def announce(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
-        await self._people.circles_changed(records)
-        await self._people.release_circles([circle])
-        told = await self._compare(circle)
+    async def announce_change(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
+        await self._people.on_circles_changed(records)
+        await self._people.release_circle_keys([circle])
+        reached_members = await self._sync_members(circle)
         # A removal or a demotion may have changed the sections too.
-        await asyncio.gather(*(self._compare(one.id) for one in self._people.view.sections_of(circle)))
-        return told
+        await asyncio.gather(
+            *(self._sync_members(section.id) for section in self._people.view.sections_of(circle))
+        )
+        return reached_members
 
 
-def stored(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:
+def reload_circle(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:
     return known_circle(db, circle.id) or circle

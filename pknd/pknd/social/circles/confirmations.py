@@ -12,20 +12,20 @@ from pknd.storage.store.settings import CONFIRMED_REMOVAL
 from pknd.storage.store.social.teams import team_of
 
 
-def pending_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
+def unconfirmed_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
     """Find the unconfirmed removals from a team or section since the team has had a mailbox."""
-    outer = team_of(db, team.followed_team_id) if team.followed_team_id else team
-    if outer is None or not outer.mailbox_hint or me not in team.people or len(team.people) == 1:
+    parent_team = team_of(db, team.followed_team_id) if team.followed_team_id else team
+    if parent_team is None or not parent_team.mailbox_hint or me not in team.people or len(team.people) == 1:
         return {}
-    since = min(one.time for one, _ in outer.log.admin_acts(SetMailbox))
+    since = min(change.time for change, _ in parent_team.log.admin_acts(SetMailbox))
     return {
-        one.id: act.person
-        for one, act in team.log.acts(Remove)
-        if one.author == me and one.time >= since and not act.asked and act.person not in team.people
-        if not CONFIRMED_REMOVAL.of(one.id).exists(db)
+        change.id: act.person
+        for change, act in team.log.acts(Remove)
+        if change.author == me and change.time >= since and not act.asked and act.person not in team.people
+        if not CONFIRMED_REMOVAL.of(change.id).exists(db)
     }
 
 
-def note_confirmed(db: sqlite3.Connection, removals: Iterable[Cid]) -> None:
+def mark_confirmed(db: sqlite3.Connection, removals: Iterable[Cid]) -> None:
     for removal in removals:
         CONFIRMED_REMOVAL.of(removal).put(db, b"")

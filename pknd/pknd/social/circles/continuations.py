@@ -18,11 +18,11 @@ from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.departures import carry_over_departure
-from pknd.social.circles.legacy.abilities import Ability, lacking
-from pknd.social.circles.sections import stored_due
-from pknd.social.circles.team_upkeep import note_compared
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
+from pknd.social.circles.sections import read_stale_members
+from pknd.social.circles.team_upkeep import save_sync_time
 from pknd.social.circles.team_writer import TeamWriter
-from pknd.social.trust.audiences import circles_called
+from pknd.social.trust.audiences import match_circles
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import CONTINUATION_ANSWERED
@@ -40,25 +40,25 @@ _C = TypeVar("_C", bound=AnyCircle)
 
 
 def continue_circle(
-    db: sqlite3.Connection, env: Environment, old: AnyCircle, brought: Collection[AuthorId] = ()
+    db: sqlite3.Connection, env: Environment, old: AnyCircle, readmitted: Collection[AuthorId] = ()
 ) -> list[Record]:
     """Take over a circle with the user as its only admin, and return the records to send.
 
-    `brought` are earlier admins or former members who come along as plain members.
+    `readmitted` are earlier admins or former members who come along as plain members.
     """
     me, now, names = env.keys.author, env.now(), {**claimed_names(db), **old.names}
-    due = stored_due(db, old) - {me}
+    stale_members = read_stale_members(db, old) - {me}
     seat = Add(me, names.get(me, ""), admin=True, continues=True)
-    first = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
-    add_changes(db, {first: device_block(db, env.keys.device) or b""}, root=first.id, now=now)
-    follow(db, old.id, first.id)
-    note_compared(db, old.id, now)
+    root_change = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
+    add_changes(db, {root_change: device_block(db, env.keys.device) or b""}, root=root_change.id, now=now)
+    follow_variant(db, old.id, root_change.id)
+    save_sync_time(db, old.id, now)
     writer = TeamWriter(db, env, old.id)
     writer.write(*carried_over(old, me, names))
-    writer.write(*(_seat_again(old, one, names.get(one, "")) for one in brought))
+    writer.write(*(_readmission_act(old, person, names.get(person, "")) for person in readmitted))
     # A section's continuation must not keep people who are out of its team.
-    writer.write(*map(Remove, sorted(due & writer.team.people)))
-    key = writer.key()
+    writer.write(*map(Remove, sorted(stale_members & writer.team.people)))
+    key = writer.ensure_key()
     return [
         record
         for person in sorted(writer.team.former | writer.team.readers)
@@ -66,18 +66,18 @@ def continue_circle(
     ]
 
 
-def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
+def _readmission_act(old: AnyCircle, person: AuthorId, name: str) -> Add:
     """Build the change that adds a person again. They may read earlier items only if they could before.
 
     A reader stays a reader. An admin becomes a plain member.
     """
     if not isinstance(old, Team):
         return Add(person, name, past=person == old.owner)
-    past = any(add.past for seat, add in old.log.all_seats(person) if not old.log.is_void(seat.id))
-    return Add(person, name, past=past, role=old.last_role(person))
+    reads_past = any(add.past for seat, add in old.log.all_seats(person) if not old.log.is_void(seat.id))
+    return Add(person, name, past=reads_past, role=old.last_role(person))
 
 
-def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
+def follow_variant(db: sqlite3.Connection, circle: str, root: bytes) -> None:
     """Join a circle, and store which of its competing member lists the user accepts.
 
     Lists compete after a member takes over as the new admin. `root` identifies the chosen list.
@@ -86,43 +86,44 @@ def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
     set_circle_choice(db, circle, is_in=True)
     for other in continuations(db):
         if other.id == circle:
-            note_answered(db, other)
+            mark_offer_answered(db, other)
 
 
-def note_answered(db: sqlite3.Connection, offer: Team) -> None:
+def mark_offer_answered(db: sqlite3.Connection, offer: Team) -> None:
     CONTINUATION_ANSWERED.of(offer.root).put(db, True)
 
 
-def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
+def continuation_offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
     """List the unanswered offers in which another person proposes to become a circle's new admin."""
     return [
-        one
-        for one in continuations(db)
-        if one.owner not in blocked
-        and CONTINUATION_ANSWERED.of(one.root).get(db) is None
-        and may_offer(one, known_circle(db, one.id), me)
+        offer
+        for offer in continuations(db)
+        if offer.owner not in blocked
+        and CONTINUATION_ANSWERED.of(offer.root).get(db) is None
+        and may_offer(offer, known_circle(db, offer.id), me)
     ]
 
 
-def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
+def _other_variants(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
     """List the variants of circles that the user could switch to, newest last.
 
     A circle has several variants once a member takes it over as its new admin. The original is one of them.
     """
-    continued, listed = continuations(db), rostered_circles(db)
+    continued, roster_circles = continuations(db), rostered_circles(db)
     originals = [
-        team_from_root(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}
+        team_from_root(db, circle_id, ORIGINAL) or roster_circles.get(circle_id)
+        for circle_id in {team.id for team in continued}
     ]
     return [
-        one
-        for one in (*originals, *continued)
-        if one is not None
-        and me in one.people
-        and ((held := known_circle(db, one.id)) is None or held.root != one.root)
+        variant
+        for variant in (*originals, *continued)
+        if variant is not None
+        and me in variant.people
+        and ((current := known_circle(db, variant.id)) is None or current.root != variant.root)
     ]
 
 
-def rival_of_link(
+def find_invited_variant(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
 ) -> AnyCircle | None:
     """Find the version of a circle that an invitation is for. `key` is the invitation's public key.
@@ -131,16 +132,26 @@ def rival_of_link(
     Return None if no version has the invitation, or if the user already uses that version.
     """
 
-    def has_link(one: AnyCircle) -> bool:
-        if not isinstance(one, Team):
-            return invitation.is_by(one.owner)
+    def has_link(variant: AnyCircle) -> bool:
+        if not isinstance(variant, Team):
+            return invitation.is_by(variant.owner)
         # The inviter must have signed the invitation into this log, since anybody can repeat its key.
-        links: list[tuple[Change, Link | ReaderLink]] = [*one.log.acts(Link), *one.log.admin_acts(ReaderLink)]
-        return any(act.key == key and invitation.is_by(made.author) for made, act in links)
+        links: list[tuple[Change, Link | ReaderLink]] = [
+            *variant.log.acts(Link),
+            *variant.log.admin_acts(ReaderLink),
+        ]
+        return any(act.key == key and invitation.is_by(change.author) for change, act in links)
 
-    if isinstance(held := known_circle(db, circle), Team) and has_link(held):
+    if isinstance(current := known_circle(db, circle), Team) and has_link(current):
         return None
-    return next((one for one in reversed(_alternatives(db, me)) if one.id == circle and has_link(one)), None)
+    return next(
+        (
+            variant
+            for variant in reversed(_other_variants(db, me))
+            if variant.id == circle and has_link(variant)
+        ),
+        None,
+    )
 
 
 def needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
@@ -151,63 +162,70 @@ def needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
     return known_circle(db, circle) is not None or len(devices_of(db, me)) > 1
 
 
-def doubts(
+def takeover_warnings(
     db: sqlite3.Connection, env: Environment, view: PeopleView, old: AnyCircle, online: frozenset[AuthorId]
 ) -> Iterator[str]:
     """Yield the warnings that the user must confirm before taking over the circle `old`."""
-    if others := {one.owner for one in offers(db, view.me, view.blocked) if one.id == old.id}:
-        yield f"{view.listed(others)} already continued {old.name}, and you could join that"
-    if view.me in old.people and (old.admins - stored_due(db, old)) & online:
+    if other_owners := {
+        offer.owner for offer in continuation_offers(db, view.me, view.blocked) if offer.id == old.id
+    }:
+        yield f"{view.join_names(other_owners)} already continued {old.name}, and you could join that"
+    if view.me in old.people and (old.admins - read_stale_members(db, old)) & online:
         yield f"an admin of {old.name} is online, so you would split it"
     if view.me in old.people and not old.has_past(view.me):
         yield "you cannot read its earliest pages, so newcomers would not get them"
     if env.store.pause.is_active:
         yield "this computer is back at an earlier state, and may list people who were removed since"
-    if behind := lacking(db, old.people - old.admins, Ability.TEAM_LOG):
-        yield f"{view.listed(behind)} must update pkn to come along"
+    if outdated := people_without_ability(db, old.people - old.admins, Ability.TEAM_LOG):
+        yield f"{view.join_names(outdated)} must update pkn to come along"
 
 
-def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
+def find_offer(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
     """Find a person's offer to become the new admin of the circle named `ref`."""
-    found = _called(view, ref, offers(db, view.me, view.blocked))
+    matches = _filter_by_name(view, ref, continuation_offers(db, view.me, view.blocked))
     # Offers by several people are ambiguous.
-    return found[-1] if len({one.owner for one in found}) == 1 else None
+    return matches[-1] if len({offer.owner for offer in matches}) == 1 else None
 
 
 def continuation_to_join(
-    db: sqlite3.Connection, view: PeopleView, ref: str, *, asked: bool
+    db: sqlite3.Connection, view: PeopleView, ref: str, *, will_confirm: bool
 ) -> AnyCircle | None:
     """Find the version of a circle that `pkn circle join REF` switches to, or None for an ordinary join.
 
     A circle gets another version, with its own member list, when a member takes it over as new admin.
-    `asked` means the user will be asked to confirm, so a name that also fits the current version may switch.
+    `will_confirm` means the user will be asked to confirm, so a name that also fits the current version may
+    switch.
     """
-    offer, meant = offer_called(db, view, ref), _present_called(view, ref)
+    offer, current_matches = find_offer(db, view, ref), _match_current_circles(view, ref)
     if "/" in ref:
-        stored = next(reversed(_called(view, ref, _alternatives(db, view.me))), None)
-        return offer or (stored if asked or not meant else None)
+        variant = next(reversed(_filter_by_name(view, ref, _other_variants(db, view.me))), None)
+        return offer or (variant if will_confirm or not current_matches else None)
     # Somebody whom an admin has added means that admin's circle, and may not have seen the offer.
-    if any(one.admins and one.id in view.offered for one in meant):
+    if any(circle.admins and circle.id in view.joinable_circles for circle in current_matches):
         return None
     # The name alone gives no further person what the user writes.
-    if offer is not None and all(one.id == offer.id and offer.people <= one.people for one in meant):
+    if offer is not None and all(
+        circle.id == offer.id and offer.people <= circle.people for circle in current_matches
+    ):
         return offer
     return None
 
 
-def names_only_a_rival(view: PeopleView, ref: str) -> bool:
+def names_only_other_variant(view: PeopleView, ref: str) -> bool:
     """Tell whether `ref` has the form `OWNER/NAME` and names no circle that the user is in or was added to.
 
     Such a name can only mean a competing version of a circle, which has a different admin.
     """
-    return "/" in ref and not _present_called(view, ref)
+    return "/" in ref and not _match_current_circles(view, ref)
 
 
-def _present_called(view: PeopleView, ref: str) -> list[AnyCircle]:
-    return circles_called({**view.offered, **view.circles}, view, ref, members=True)
+def _match_current_circles(view: PeopleView, ref: str) -> list[AnyCircle]:
+    return match_circles({**view.joinable_circles, **view.circles}, view, ref, match_members=True)
 
 
-def _called(view: PeopleView, ref: str, circles: Iterable[_C]) -> list[_C]:
+def _filter_by_name(view: PeopleView, ref: str, circles: Iterable[_C]) -> list[_C]:
     return [
-        one for one in circles if circles_called({one.id: one}, view, " ".join(ref.split()), members=True)
+        circle
+        for circle in circles
+        if match_circles({circle.id: circle}, view, " ".join(ref.split()), match_members=True)
     ]

@@ -25,7 +25,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
-from pknd.social.circles.admin_rights import with_right
+from pknd.social.circles.admin_rights import authorised_departures
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admins import has_admin_right
@@ -75,9 +75,9 @@ def write_sealed(
             expires=expires,
             extra=extra,
         )
-        wire = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-        if ingest(db, wire, now=now, inner=record).status is IngestStatus.ADDED:
-            written.append(wire)
+        sealed = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
+        if ingest(db, sealed, now=now, inner=record).status is IngestStatus.ADDED:
+            written.append(sealed)
     return written
 
 
@@ -99,7 +99,7 @@ def write_departure(
     were a reader: their hidden records then stay hidden, and `strict` is implied.
     """
     now = env.now()
-    ids = _listable(db, circle, person, is_admin=is_admin, withheld=not is_reader)
+    ids = _listable_record_ids(db, circle, person, is_admin=is_admin, include_withheld=not is_reader)
     fields = departure_fields(person, ids, floor=_quota_floor(db, person) if strict or is_reader else now)
     return write_sealed(db, env, circle, epoch, KIND, fields, time=now)
 
@@ -118,14 +118,14 @@ def carry_over_departure(
         floors.append(min((seat.time for seat, _ in old.log.seats(env.keys.author)), default=now))
     fields = departure_fields(
         person,
-        _listable(db, old.id, person, is_admin=is_admin, withheld=False),
+        _listable_record_ids(db, old.id, person, is_admin=is_admin, include_withheld=False),
         floor=max(filter(None, floors), default=None),
         was_admin=is_admin or bool(ids_with_admin_right(db, old.id, person)),
     )
     return write_sealed(db, env, old.id, epoch, KIND, fields, time=now)
 
 
-def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
+def lacks_admin_right(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a record does something that only an admin may do, but was not signed as an admin.
 
     Never put such a record on the list of a former admin's valid records, or it would take effect.
@@ -133,40 +133,43 @@ def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
     if record.kind == KIND:
         return not has_admin_right(db, record)
     if record.kind == DROP:
-        others = (held for cid in record.replaces if (held := get_record(db, cid)))
-        return any(one.record.author != record.author for one in others) and not has_admin_right(db, record)
-    if (signed := parse_sign_off(record)) is not None:
-        return signed.needs_admin and not has_admin_right(db, record)
+        dropped_records = (stored for cid in record.replaces if (stored := get_record(db, cid)))
+        return any(
+            dropped.record.author != record.author for dropped in dropped_records
+        ) and not has_admin_right(db, record)
+    if (sign_off := parse_sign_off(record)) is not None:
+        return sign_off.needs_admin and not has_admin_right(db, record)
     if record.item is None or not (record.is_item or record.kind == PLACE):
         return False
     # Any writer may restore.
-    if record.kind == PLACE and (said := read_placement(record)).path is None and not said.trash:
+    if record.kind == PLACE and (placement := read_placement(record)).path is None and not placement.trash:
         return False
     state = state_of(db, record.item)
     rights = Rights(state.owner, state.audience, state.kind in (PAGE, ""), gather_knowledge(db, record.item))
     return not rights.may_change(record)
 
 
-def _listable(
-    db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, withheld: bool
+def _listable_record_ids(
+    db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, include_withheld: bool
 ) -> list[Cid]:
     """List the ids of a person's encrypted records that may stay valid after their removal or demotion.
 
-    Include hidden records if `withheld`. Skip those that lack a needed admin permission, unless `is_admin`.
+    Include hidden records if `include_withheld`. Skip those that lack a needed admin permission, unless
+    `is_admin`.
     """
     rows = db.execute(
         "SELECT outside.id, iif(?, NULL, record.block), ? OR record.understood, record.kind, record.item"
         " FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
         " WHERE record.author = ? AND record.audience = ? AND outside.wire",
-        (is_admin, withheld, person, circle),
+        (is_admin, include_withheld, person, circle),
     )
     is_reader = has_reader_role(db, circle, person)
     return [
         cid
-        for cid, block, counts, kind, item in rows
+        for cid, block, is_eligible, kind, item in rows
         # A reader's retraction of a remark acts although it is withheld.
-        if (counts or (is_reader and kind == "retraction" and not is_stored_item(db, item)))
-        and (is_admin or not lacks_right(db, decode_stored(block)))
+        if (is_eligible or (is_reader and kind == "retraction" and not is_stored_item(db, item)))
+        and (is_admin or not lacks_admin_right(db, decode_stored(block)))
     ]
 
 
@@ -179,66 +182,68 @@ def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
     return None if floor is None else floor.time
 
 
-def departures_due(
+def pending_departures(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
     """Find the former members and readers whose records must now be hidden or shown again."""
-    written: dict[str, list[Record]] = defaultdict(list)
+    by_circle: dict[str, list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
-        if circle in view.circles and author in view.removers(circle):
-            written[circle].append(decode_stored(block))
-    said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
-    for circle, records in written.items():
-        for one in with_right(db, view.circles[circle], records):
-            if isinstance(named := one.extra.get("person"), bytes):
-                said[named, circle].append(one)
+        if circle in view.circles and author in view.all_time_admins(circle):
+            by_circle[circle].append(decode_stored(block))
+    by_person: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
+    for circle, records in by_circle.items():
+        for record in authorised_departures(db, view.circles[circle], records):
+            if isinstance(person_id := record.extra.get("person"), bytes):
+                by_person[person_id, circle].append(record)
     applied = former_members(db)
     # Maps (person, circle id) to the admins' lists of visible records, or to None if the person writes again.
-    due: dict[tuple[AuthorId, str], list[Record] | None] = {}
+    pending: dict[tuple[AuthorId, str], list[Record] | None] = {}
     for circle in view.circles:
         readers = readers_of(view.circles[circle])
-        due |= {(one, circle): None for one in view.members(circle) - readers if (one, circle) in applied}
+        pending |= {
+            (member, circle): None for member in view.members(circle) - readers if (member, circle) in applied
+        }
         for person in view.former_members(circle) | readers:
-            records = said[person, circle]
-            if applied.get((person, circle)) == _digest(view.circles[circle], person, records):
+            records = by_person[person, circle]
+            if applied.get((person, circle)) == _departure_digest(view.circles[circle], person, records):
                 continue
             # A reader's removal arrives before its departure. Their edits must not show in between.
-            is_early = person not in readers and listed_from(_parts(records)) is None
+            awaits_departure = person not in readers and listed_from(_departure_parts(records)) is None
             if not (
-                is_early
+                awaits_departure
                 and has_reader_role(db, circle, person)
                 and person not in view.circles[circle].never_seated
             ):
-                due[person, circle] = records
-    return due
+                pending[person, circle] = records
+    return pending
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
     """Hide or show the records of former members, as the circles' admins decided."""
-    again = False  # True if records that were refused earlier must be fetched again.
-    for (person, circle), records in departures_due(db, view).items():
+    needs_refetch = False  # True if records that were refused earlier must be fetched again.
+    for (person, circle), records in pending_departures(db, view).items():
         if records is None:
             reinstate_writer(db, circle, person)
         else:
-            again |= apply_departure(
+            needs_refetch |= apply_departure(
                 db,
                 circle,
                 person,
-                _parts(records),
-                _digest(view.circles[circle], person, records),
+                _departure_parts(records),
+                _departure_digest(view.circles[circle], person, records),
                 # No admin knew of such a person, so no departure will come.
                 complete=person in view.circles[circle].never_seated,
-                earlier_epochs=_reader_after(view.circles[circle], person),
+                earlier_epochs=_tags_before_reader_role(view.circles[circle], person),
             )
-    return again
+    return needs_refetch
 
 
-def _parts(records: list[Record]) -> list[DeparturePart]:
-    return [part for one in records if (part := departure_part(one)) is not None]
+def _departure_parts(records: list[Record]) -> list[DeparturePart]:
+    return [part for record in records if (part := departure_part(record)) is not None]
 
 
-def _reader_after(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
+def _tags_before_reader_role(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
     """List the ids of the keys that a circle used before `person` was given the reader role.
 
     Return None if the person does not have that role.
@@ -248,7 +253,7 @@ def _reader_after(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
     return None
 
 
-def _digest(circle: AnyCircle, person: AuthorId, records: list[Record]) -> bytes:
-    if (tags := _reader_after(circle, person)) is not None:
+def _departure_digest(circle: AnyCircle, person: AuthorId, records: list[Record]) -> bytes:
+    if (tags := _tags_before_reader_role(circle, person)) is not None:
         return digest_of(records) + b"reader" + sha256(b"".join(tags)).digest()
     return digest_of(records) + (b"void" if person in circle.never_seated else b"")

@@ -22,8 +22,8 @@ from pkn_protocol.teams.disputes import (
 )
 from pkn_protocol.teams.sections import find_repeated_removals
 from pkn_protocol.teams.team import Team
-from pknd.social.circles.continuations import offers
-from pknd.social.trust.audiences import circle_label, circles_called, full_circle_name
+from pknd.social.circles.continuations import continuation_offers
+from pknd.social.trust.audiences import circle_label, full_circle_name, match_circles
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circle_members import recorded_circles
 from pknd.storage.store.social.disputes import forget_changes, people_refusing_changes
@@ -39,35 +39,44 @@ def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[t
     """
     # The other party of a dispute refuses in any case.
     is_refused = any(
-        one in team.people or one not in team.removers for one in people_refusing_changes(db, team.id)
+        refuser in team.people or refuser not in team.removers
+        for refuser in people_refusing_changes(db, team.id)
     )
     return find_forgettable_removals(team.log, me) if is_refused else []
 
 
-def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
+def find_refusing_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
     """Find the team named `ref` if its members have refused removals by the user."""
-    refused = {name: one for name, one in view.teams.items() if refused_removals(db, view.me, one)}
-    return next((refused[one.id] for one in circles_called(refused, view, ref, members=True)), None)
+    refusing_teams = {name: team for name, team in view.teams.items() if refused_removals(db, view.me, team)}
+    return next(
+        (
+            refusing_teams[circle.id]
+            for circle in match_circles(refusing_teams, view, ref, match_members=True)
+        ),
+        None,
+    )
 
 
-def forgetting_question(view: PeopleView, team: Team) -> str:
+def withdrawal_prompt(view: PeopleView, team: Team) -> str:
     """Build the prompt that asks the user to withdraw their removal of people, which the team refused."""
-    people = _named(view, team, (act.person for _, act in find_forgettable_removals(team.log, view.me)))
+    people = _format_people(
+        view, team, (act.person for _, act in find_forgettable_removals(team.log, view.me))
+    )
     return (
         f"the members of {team.name} refused your removal of {people}; this computer would forget it,"
-        f"{' also in the sections,' if any(one.followed_team_id == team.id for one in view.teams.values()) else ''}"
+        f"{' also in the sections,' if any(section.followed_team_id == team.id for section in view.teams.values()) else ''}"
         f" and if you are still a member, {people} would read what you wrote there since"
     )
 
 
-def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
+def withdraw_refused_removals(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
     """Undo the user's attempts to remove people from a team and its sections, if the members refused them.
 
     This machine's member list can then match the other members' lists again.
     """
     if (team := team_of(db, circle)) is not None:
         refused = refused_removals(db, me, team)
-        forget_changes(db, circle, [one.id for one, _ in refused])
+        forget_changes(db, circle, [change.id for change, _ in refused])
         for section in teams(db).values():
             if section.followed_team_id == circle and (repeated := find_repeated_removals(section, refused)):
                 forget_changes(db, section.id, repeated)
@@ -75,7 +84,9 @@ def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
 
 def dispute_alerts(db: sqlite3.Connection, view: PeopleView, now: int) -> list[Alert]:
     """Build an alert, with a next step, for each team left with conflicting removals or without an admin."""
-    return [alert for team in view.teams.values() if (alert := _alert(db, view, team, now)) is not None]
+    return [
+        alert for team in view.teams.values() if (alert := _dispute_alert(db, view, team, now)) is not None
+    ]
 
 
 def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
@@ -86,59 +97,68 @@ def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
     name, is_claimed = view.name(person)
     if person == view.me:
         return "you"
-    if team.id in view.circles or view.petname(person) or person in view.member_names.shown:
+    if team.id in view.circles or view.petname(person) or person in view.member_names.display_names:
         return f"“{name}”" if is_claimed else name
     return team.names.get(person, name)
 
 
-def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Alert | None:
+def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Alert | None:
     me, log, name = view.me, team.log, circle_label(view, team)
-    is_in, admins = team.id in view.circles, _named(view, team, team.admins)
+    is_member, admins = team.id in view.circles, _format_people(view, team, team.admins)
     # A stranger must not raise an alert by inventing a circle.
-    if not is_in and team.id not in recorded_circles(db, me):
+    if not is_member and team.id not in recorded_circles(db, me):
         return None
 
-    def step(text: str, kind: Step) -> Notice:
+    def notice_with_step(text: str, kind: Step) -> Notice:
         return Notice(text, NextStep(kind, {"circle": name}))
 
-    def is_recent(changes: list[Cid]) -> bool:
-        arrivals = change_arrival_times(db, team.id) if changes else {}
-        return any(abs(now - arrivals.get(one, 0)) <= WITNESS_PERIOD_MS for one in changes)
+    def is_recent(change_ids: list[Cid]) -> bool:
+        arrivals = change_arrival_times(db, team.id) if change_ids else {}
+        return any(abs(now - arrivals.get(change_id, 0)) <= WITNESS_PERIOD_MS for change_id in change_ids)
 
     # A second continuation would split the circle.
-    if not team.admins and (found := [one for one in offers(db, me, view.blocked) if one.id == team.id]):
-        text = f"{name} has no admin left, and {name_in_team(view, team, found[-1].owner)} continues it"
-        join = NextStep(Step.JOIN_CIRCLE, {"circle": full_circle_name(view, found[-1])})
-        return Alert("circle-no-admin", text, Notice("come along if you agree", join))
+    if not team.admins and (
+        team_offers := [offer for offer in continuation_offers(db, me, view.blocked) if offer.id == team.id]
+    ):
+        text = f"{name} has no admin left, and {name_in_team(view, team, team_offers[-1].owner)} continues it"
+        join_step = NextStep(Step.JOIN_CIRCLE, {"circle": full_circle_name(view, team_offers[-1])})
+        return Alert("circle-no-admin", text, Notice("come along if you agree", join_step))
     if refused := refused_removals(db, me, team):
-        people = _named(view, team, (act.person for _, act in refused))
+        people = _format_people(view, team, (act.person for _, act in refused))
         text = (
             f"members of {name} refused your removal of {people}, because your own removal reached them first"
         )
-        text += "; they do not get what you write there" if is_in else "; even an admin cannot add you now"
+        text += (
+            "; they do not get what you write there" if is_member else "; even an admin cannot add you now"
+        )
         advice = "withdraw that removal, and you are in whenever the members list you"
-        return Alert("circle-refused", text, step(advice, Step.JOIN_CIRCLE))
+        return Alert("circle-refused", text, notice_with_step(advice, Step.JOIN_CIRCLE))
     dispute = find_unsettled_removals(log)
-    story = "; ".join(
-        f"{_named(view, team, [remover])} removed "
-        + _named(view, team, (act.person for one, act in dispute if one.author == remover))
-        for remover in sorted({one.author for one, _ in dispute})[:_MAX_LISTED_NAMES]
+    summary = "; ".join(
+        f"{_format_people(view, team, [remover])} removed "
+        + _format_people(view, team, (act.person for change, act in dispute if change.author == remover))
+        for remover in sorted({change.author for change, _ in dispute})[:_MAX_LISTED_NAMES]
     )
-    is_fresh = is_recent([one.id for one, _ in dispute])
-    if not team.admins and (is_in or is_fresh):
-        text = f"{name} has no admin left" + (f": {story}" if story else "")
-        return Alert("circle-no-admin", text, step("agree on who continues it", Step.CONTINUE_CIRCLE))
-    if is_fresh and (is_in or disputed_removals_of(log, me)):
-        text = f"removals in {name} crossed, and all of them count: {story}"
+    is_recent_dispute = is_recent([change.id for change, _ in dispute])
+    if not team.admins and (is_member or is_recent_dispute):
+        text = f"{name} has no admin left" + (f": {summary}" if summary else "")
+        return Alert(
+            "circle-no-admin", text, notice_with_step("agree on who continues it", Step.CONTINUE_CIRCLE)
+        )
+    if is_recent_dispute and (is_member or disputed_removals_of(log, me)):
+        text = f"removals in {name} crossed, and all of them count: {summary}"
         if me in team.admins:
-            return Alert("circle-disputed", text, step("decide who comes back", Step.ADD_MEMBER))
+            return Alert("circle-disputed", text, notice_with_step("decide who comes back", Step.ADD_MEMBER))
         return Alert("circle-disputed", text, f"ask {admins} to decide who comes back")
-    if (host := find_removed_inviter(log, me)) and is_recent(list(log.heads_for(me))):
-        text = f"you are not in {name}: {_named(view, team, [host])} added you, but was no longer an admin"
+    if (inviter := find_removed_inviter(log, me)) and is_recent(list(log.heads_for(me))):
+        text = (
+            f"you are not in {name}: {_format_people(view, team, [inviter])} added you, but was "
+            "no longer an admin"
+        )
         return Alert("circle-void", text, f"ask {admins or 'a member'} to add you")
     return None
 
 
-def _named(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
-    names = sorted(name_in_team(view, team, one) for one in set(people))
+def _format_people(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
+    names = sorted(name_in_team(view, team, person) for person in set(people))
     return summarise_names(names, _MAX_LISTED_NAMES)

@@ -16,7 +16,7 @@ from pknd.storage.store.contents.circle_contents import (
 )
 
 
-class KeptFile(NamedTuple):
+class SharedFile(NamedTuple):
     """A file shared in a circle, the circle's members, and the devices that have a copy."""
 
     content: CircleContent
@@ -28,16 +28,27 @@ class KeptFile(NamedTuple):
         return {member for member, _ in self.copies} - {self.content.author}
 
 
-def kept_files(
+def list_shared_files(
     db: sqlite3.Connection, view: PeopleView, circles: Collection[str], *, now: int
-) -> list[KeptFile]:
-    stated, members = read_copy_holders(db, now=now), {one: view.members(one) for one in circles}
+) -> list[SharedFile]:
+    reported_copies, members = (
+        read_copy_holders(db, now=now),
+        {circle: view.members(circle) for circle in circles},
+    )
     return [
-        KeptFile(one, members[one.circle], present_copies(stated.get(one.id, {}), members[one.circle], view))
-        for one in list_circle_files(db, circles)
+        SharedFile(
+            content,
+            members[content.circle],
+            valid_copies(reported_copies.get(content.id, {}), members[content.circle], view),
+        )
+        for content in list_circle_files(db, circles)
     ]
 
 
-def present_copies(copies: CopyHolders, members: Collection[AuthorId], view: PeopleView) -> CopyHolders:
+def valid_copies(copies: CopyHolders, members: Collection[AuthorId], view: PeopleView) -> CopyHolders:
     """Filter out the copies on removed devices and on the devices of former members."""
-    return {one: time for one, time in copies.items() if one[0] in members and one not in view.removed}
+    return {
+        holder: time
+        for holder, time in copies.items()
+        if holder[0] in members and holder not in view.removed_devices
+    }

@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.roster_membership import RosterMembership
-from pknd.social.circles.sections import stored_due
+from pknd.social.circles.sections import read_stale_members
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.audiences import find_circle
 from pknd.social.trust.view import PeopleView
@@ -38,11 +38,11 @@ def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> Epoc
         return None
     # The store may have changes that the view does not show yet.
     circle = known_circle(db, audience) or view.circles[audience]
-    return None if stored_due(db, circle) else membership(circle).key(db)
+    return None if read_stale_members(db, circle) else membership(circle).current_key(db)
 
 
-def find_own_circle(view: PeopleView, typed: str) -> AnyCircle:
+def find_managed_circle(view: PeopleView, ref: str) -> AnyCircle:
     """Find a circle by name, and raise DomainError unless the user may change its members."""
-    circle = find_circle(view, typed)
+    circle = find_circle(view, ref)
     membership(circle).check_admin(view)
     return circle

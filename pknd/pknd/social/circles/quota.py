@@ -11,8 +11,9 @@ def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:
 
     `max_disk` is the user's setting for pkn's total disk use, in bytes.
     """
-    # The user's former contacts (`view.former`) do not count among the authors.
+    # The user's former contacts (`view.former_contacts`) do not count among the authors.
     circles = [
-        (view.members(one) | view.former_members(one)) - view.former - {view.me} for one in view.circles
+        (view.members(circle) | view.former_members(circle)) - view.former_contacts - {view.me}
+        for circle in view.circles
     ]
     return CircleQuota(circles, view.quotas, max_disk)

@@ -9,15 +9,15 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
 
 
-def only_reads(view: PeopleView, audience: str | None) -> bool:
+def has_reader_role(view: PeopleView, audience: str | None) -> bool:
     """Tell whether an audience is a circle in which the user is a reader."""
     return view.me in readers_of(view.circles.get(audience or ""))
 
 
 def check_writer(view: PeopleView, audience: str | None) -> None:
     """Raise DomainError if an audience is a circle in which the user is a reader."""
-    if audience is not None and only_reads(view, audience):
-        admins = view.listed(view.circles[audience].admins, " or ") or "an admin"
+    if audience is not None and has_reader_role(view, audience):
+        admins = view.join_names(view.circles[audience].admins, " or ") or "an admin"
         raise DomainError(
             ErrorCode.NOT_YOURS,
             f"you are a reader in {audience_label(view, audience)}, so you cannot add or change pages there",

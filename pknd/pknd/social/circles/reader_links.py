@@ -9,7 +9,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import READER, ReaderLink
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.membership import Membership
-from pknd.social.circles.team_membership import invitation_act
+from pknd.social.circles.team_membership import invitation_to_link
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation
@@ -22,15 +22,15 @@ def add_reader_link(
 
     A circle with one owner is first converted to a team, since only teams have roles.
     """
-    link, team = invitation_act(saved), members.as_team(db, env).team
+    link, team = invitation_to_link(saved), members.as_team(db, env).team
     return TeamWriter(db, env, team.id).finish(ReaderLink(link.key, link.until))
 
 
-def admits_readers(team: Team | None, saved: SavedInvitation) -> bool:
-    return team is not None and invitation_act(saved).key in team.reader_links
+def is_reader_invitation(team: Team | None, saved: SavedInvitation) -> bool:
+    return team is not None and invitation_to_link(saved).key in team.reader_links
 
 
-def role_by_link(circle: AnyCircle, key: bytes, guest: AuthorId) -> str | None:
+def role_from_link(circle: AnyCircle, key: bytes, guest: AuthorId) -> str | None:
     """Return READER if `guest` is new to the circle and `key` belongs to an invitation link for readers.
 
     Otherwise return None, meaning that the link sets no role. A link never changes an existing member's role.

@@ -10,8 +10,8 @@ import sqlite3
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.circles import seal_record  # noqa: TID251 - for records that are stored
 from pkn_protocol.records.model import Record
-from pknd.social.circles.sections import stored_due
-from pknd.social.circles.team_upkeep import may_act
+from pknd.social.circles.sections import read_stale_members
+from pknd.social.circles.team_upkeep import may_auto_update
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import IngestStatus, ingest
@@ -20,20 +20,20 @@ from pknd.storage.store.social.disputes import forgotten_epoch_tags
 from pknd.storage.store.social.teams import team_of
 
 
-def resealing_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
+def needs_resealing(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
     team = team_of(db, circle) if forgotten_epoch_tags(db, circle) else None
-    return team is not None and may_act(db, env, team) and not stored_due(db, team)
+    return team is not None and may_auto_update(db, env, team) and not read_stale_members(db, team)
 
 
-def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
+def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
     """Re-encrypt with a circle's current key the records that this device wrote with a discarded key.
 
     No other member has the discarded key. Return the re-encrypted records.
     """
     keys, written = env.keys, []
-    if not resealing_due(db, env, circle):
+    if not needs_resealing(db, env, circle):
         return []
-    key = TeamWriter(db, env, circle).key()
+    key = TeamWriter(db, env, circle).ensure_key()
     for tag in forgotten_epoch_tags(db, circle):
         # A departure belongs to the removal that was forgotten.
         rows = db.execute(
@@ -41,7 +41,7 @@ def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Re
             " (SELECT inner FROM record WHERE wire AND scope = ? AND author = ?) ORDER BY rowid",
             (tag, keys.author),
         )
-        for inner in [one for (block,) in rows if (one := decode_stored(block)).by == keys.device]:
+        for inner in [record for (block,) in rows if (record := decode_stored(block)).by == keys.device]:
             sealed = seal_record(inner, epoch=key, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
             if ingest(db, sealed, now=env.now(), inner=inner).status is IngestStatus.ADDED:
                 written.append(sealed)

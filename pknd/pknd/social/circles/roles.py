@@ -14,15 +14,15 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import ADMIN, READER, ROLES, WRITER, Add, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
-from pknd.social.circles.commands import PeopleCallbacks, stored
+from pknd.social.circles.commands import PeopleCallbacks, reload_circle
 from pknd.social.circles.departures import write_departure
-from pknd.social.circles.legacy.abilities import Ability, lacking
-from pknd.social.circles.membership import Membership, find_own_circle, membership
-from pknd.social.circles.section_checks import check_not_waiting
+from pknd.social.circles.description import with_warnings
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
+from pknd.social.circles.membership import Membership, find_managed_circle, membership
+from pknd.social.circles.section_checks import check_section_writable
 from pknd.social.circles.sections import sections_to_demote_in
-from pknd.social.circles.service import NamedCircles
-from pknd.social.circles.shown import with_warnings
-from pknd.social.circles.team_membership import conflict, question, refuse
+from pknd.social.circles.service import CircleService
+from pknd.social.circles.team_membership import confirmation_error, conflict_error, refuse_if_any
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.circles.work_report import withheld_work
 from pknd.social.trust.audiences import circle_label
@@ -31,10 +31,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 
 
-class Roles:
+class RoleCommands:
     """The command `pkn circle role`."""
 
-    def __init__(self, env: Environment, people: PeopleCallbacks, circles: NamedCircles) -> None:
+    def __init__(self, env: Environment, people: PeopleCallbacks, circles: CircleService) -> None:
         self._env, self._people, self._circles = env, people, circles
 
     async def set_role(self, ref: str, request: RoleRequest) -> Circle:
@@ -44,41 +44,43 @@ class Roles:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"{role[:80]!r} is no role", "choose admin, writer or reader"
             )
-        circle = find_own_circle(view, ref)
+        circle = find_managed_circle(view, ref)
         person = await env.store.read(lambda db: find_person(db, view, request.person))
         if person == view.me:
-            raise conflict("you cannot change your own role", "ask another admin")
+            raise conflict_error("you cannot change your own role", "ask another admin")
         if role == ADMIN:
-            _check_change(view, circle, person, role)
+            _check_role_change(view, circle, person, role)
             if not request.yes:
-                await env.store.read(lambda db: _ask(db, view, circle, person, role, is_alone=False))
-            return await self._circles.admin(ref, CircleRequest((request.person,), yes=True))
+                await env.store.read(
+                    lambda db: _confirm_if_risky(db, view, circle, person, role, others_offline=False)
+                )
+            return await self._circles.promote(ref, CircleRequest((request.person,), yes=True))
         others = circle.people - {view.me, person}
-        is_alone = bool(others) and others.isdisjoint(self._people.online())
-        sections: dict[str, list[Record]] = {}
-        said: list[str] = []
+        others_offline = bool(others) and others.isdisjoint(self._people.online())
+        section_records: dict[str, list[Record]] = {}
+        warnings: list[str] = []
 
-        def work(db: sqlite3.Connection, members: Membership) -> list[Record]:
+        def write_roles(db: sqlite3.Connection, members: Membership) -> list[Record]:
             # The comparison before this may have changed the members, or the user's own role.
             members.check_admin(view)
-            check_not_waiting(db, view, circle.id)
-            before = stored(db, circle)
-            _check_change(view, before, person, role)
+            check_section_writable(db, view, circle.id)
+            current = reload_circle(db, circle)
+            _check_role_change(view, current, person, role)
             if not request.yes:
-                _ask(db, view, before, person, role, is_alone=is_alone)
-            said.extend(_consequences(db, view, before, person, role, now=env.now()))
-            if person in before.admins:
-                for section in sections_to_demote_in(db, view.me, before.id, person):
-                    sections[section.id] = _write_role(db, env, section.id, person, role)
+                _confirm_if_risky(db, view, current, person, role, others_offline=others_offline)
+            warnings.extend(_describe_role_change(db, view, current, person, role, now=env.now()))
+            if person in current.admins:
+                for section in sections_to_demote_in(db, view.me, current.id, person):
+                    section_records[section.id] = _write_role(db, env, section.id, person, role)
             return _write_role(db, env, members.as_team(db, env).team.id, person, role)
 
-        told = await self._circles.change_members(circle, work)
-        for audience, records in sections.items():
-            await self._circles.announce(audience, records)
-        said += _in_sections(self._people.view, circle, person, role, set(sections))
-        if not told:
-            said.append("no member is connected; the new role counts once this computer reaches them")
-        return with_warnings(await self._circles.circle(ref), *said)
+        reached_members = await self._circles.change_members(circle, write_roles)
+        for audience, records in section_records.items():
+            await self._circles.announce_change(audience, records)
+        warnings += _describe_section_roles(self._people.view, circle, person, role, set(section_records))
+        if not reached_members:
+            warnings.append("no member is connected; the new role counts once this computer reaches them")
+        return with_warnings(await self._circles.circle(ref), *warnings)
 
 
 def _write_role(
@@ -97,14 +99,16 @@ def _write_role(
     records = writer.finish(Add(person, past=team.has_past(person), role=role))
     if is_admin or role == READER:
         # Strict, since the person keeps the keys and could date a change back to before a floor.
-        records += write_departure(db, env, circle, writer.key(), person, strict=True, is_admin=is_admin)
+        records += write_departure(
+            db, env, circle, writer.ensure_key(), person, strict=True, is_admin=is_admin
+        )
     return records
 
 
-def _check_change(view: PeopleView, circle: AnyCircle, person: AuthorId, role: str) -> None:
-    refuse(view, {person} - circle.people, f"not in {circle.name}", "add them first")
+def _check_role_change(view: PeopleView, circle: AnyCircle, person: AuthorId, role: str) -> None:
+    refuse_if_any(view, {person} - circle.people, f"not in {circle.name}", "add them first")
     if _role_in(circle, person) == role:
-        refuse(view, [person], f"already {_with_article(role)} of {circle.name}")
+        refuse_if_any(view, [person], f"already {_with_article(role)} of {circle.name}")
 
 
 def _role_in(circle: AnyCircle, person: AuthorId) -> str:
@@ -117,65 +121,66 @@ def _with_article(role: str) -> str:
     return f"an {role}" if role == ADMIN else f"a {role}"
 
 
-def _ask(
+def _confirm_if_risky(
     db: sqlite3.Connection,
     view: PeopleView,
     circle: AnyCircle,
     person: AuthorId,
     role: str,
     *,
-    is_alone: bool,
+    others_offline: bool,
 ) -> None:
     """Raise a DomainError that asks the user to confirm, if giving `person` the role `role` is risky.
 
-    `is_alone` means that the circle has members besides the user and `person`, but none is online.
+    `others_offline` means that the circle has members besides the user and `person`, but none is online.
     """
-    name, doubts = view.listed([person]), []
+    name, risks = view.join_names([person]), []
     if role == ADMIN:
-        doubts.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
+        risks.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
     elif person in circle.admins:
-        doubts.append(f"{name} will no longer be an admin of {circle.name}, and its links stop working")
-        if is_alone:
-            doubts.append(f"no other member is connected, so people whom {name} added lately would be out")
-    if role == READER and is_alone:
-        doubts.append(
+        risks.append(f"{name} will no longer be an admin of {circle.name}, and its links stop working")
+        if others_offline:
+            risks.append(f"no other member is connected, so people whom {name} added lately would be out")
+    if role == READER and others_offline:
+        risks.append(
             f"this computer has no other member connected and may lack work of {name},"
             " which would be hidden until an admin accepts it"
         )
-    if role != READER and (waiting := withheld_work(db, circle.id, [person])):
-        doubts.append(f"{count(len(waiting), 'withheld change')} by {name} will count, deletions too")
-    if doubts:
-        raise question("; ".join(doubts), "nothing was changed")
+    if role != READER and (withheld := withheld_work(db, circle.id, [person])):
+        risks.append(f"{count(len(withheld), 'withheld change')} by {name} will count, deletions too")
+    if risks:
+        raise confirmation_error("; ".join(risks), "nothing was changed")
 
 
-def _consequences(
-    db: sqlite3.Connection, view: PeopleView, before: AnyCircle, person: AuthorId, role: str, *, now: int
+def _describe_role_change(
+    db: sqlite3.Connection, view: PeopleView, circle: AnyCircle, person: AuthorId, role: str, *, now: int
 ) -> Iterator[str]:
-    name = view.listed([person])
+    name = view.join_names([person])
     if role == WRITER:
         yield f"{name} is a writer, who adds and edits pages"
     else:
         yield f"{name} is a reader, who reads, comments and suggests changes"
         yield "their work on this computer stays; what arrives later counts only if an admin accepts it"
-        if older := view.listed(lacking(db, before.people, Ability.ROLES)):
-            yield f"the older pkn of {older} does not enforce that; ask them to update it"
-    if person in before.admins:
+        if outdated := view.join_names(people_without_ability(db, circle.people, Ability.ROLES)):
+            yield f"the older pkn of {outdated} does not enforce that; ask them to update it"
+    if person in circle.admins:
         yield f"erasures and changes of other people's notes by {name} count only if this computer has them"
-    if person in before.admins and membership(before).invitations(db, view.me, now):
+    if person in circle.admins and membership(circle).invitations(db, view.me, now):
         yield "the team's links no longer work; make a new link for newcomers"
 
 
-def _in_sections(
-    view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed: set[str]
+def _describe_section_roles(
+    view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed_ids: set[str]
 ) -> Iterator[str]:
     """Yield messages about a person's role in a team's sections, after they got `role` in the team.
 
-    Name the sections where the role changed too (ids in `changed`), and those where they keep a higher role.
+    Name the sections where the role changed too (ids in `changed_ids`), and those where they keep a higher
+    role.
     """
-    name = view.listed([person])
+    name = view.join_names([person])
     for section in view.sections_of(team.id):
-        label, held = circle_label(view, section), _role_in(section, person)
-        if section.id in changed:
+        label, section_role = circle_label(view, section), _role_in(section, person)
+        if section.id in changed_ids:
             yield f"{name} is now a {role} in the section {label} too"
-        elif person in section.people and ROLES.index(held) < ROLES.index(role):
-            yield f"{name} is still {_with_article(held)} in the section {label}"
+        elif person in section.people and ROLES.index(section_role) < ROLES.index(role):
+            yield f"{name} is still {_with_article(section_role)} in the section {label}"

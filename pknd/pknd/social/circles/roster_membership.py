@@ -18,12 +18,18 @@ from pkn_protocol.records.rosters import MAX_MEMBERS, NamedCircle
 from pkn_protocol.teams.changes import Add, Link
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.social.circles.legacy.abilities import Ability, lacking
-from pknd.social.circles.rosters import next_number, without, write_roster
-from pknd.social.circles.team_membership import Decision, TeamMembership, conflict, invitation_act, refuse
-from pknd.social.circles.team_upkeep import note_compared
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
+from pknd.social.circles.rosters import members_without, next_key_number, write_roster
+from pknd.social.circles.team_membership import (
+    MembershipDecision,
+    TeamMembership,
+    conflict_error,
+    invitation_to_link,
+    refuse_if_any,
+)
+from pknd.social.circles.team_upkeep import save_sync_time
 from pknd.social.circles.team_writer import TeamWriter, stored_key
-from pknd.social.trust.view import PeopleView, is_in
+from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_devices
@@ -42,7 +48,9 @@ class RosterMembership:
     def check_admin(self, view: PeopleView) -> None:
         name, owner = self.circle.name, self.circle.owner
         if self.circle.has_changes:
-            raise conflict(f"this computer lacks the latest changes of {name}", "connect to a member first")
+            raise conflict_error(
+                f"this computer lacks the latest changes of {name}", "connect to a member first"
+            )
         if owner != view.me:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
@@ -51,65 +59,87 @@ class RosterMembership:
             )
 
     def add(
-        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
+        self,
+        db: Connection,
+        env: Environment,
+        view: PeopleView,
+        people: list[AuthorId],
+        request: CircleRequest,
     ) -> list[Record]:
         circle, members = self.circle, self.circle.last.members
         if len(circle.members.union(people)) > MAX_MEMBERS:
-            return self.as_team(db, env).add(db, env, view, people, how)
-        names = None if how.name is None else {people[0]: how.name}
-        if names and not how.past and people[0] in circle.people:
-            return write_roster(db, env, self._name(), members, begin=False, names=names)
-        idle = [one for one in people if one in circle.people and (circle.has_past(one) or not how.past)]
-        refuse(view, idle[:1], f"already in {circle.name}")
-        added = dict.fromkeys(people, circle.last.start if how.past else next_number(circle))
-        return write_roster(db, env, self._name(), {**members, **added}, begin=not how.past, names=names)
+            return self.as_team(db, env).add(db, env, view, people, request)
+        names = None if request.name is None else {people[0]: request.name}
+        if names and not request.past and people[0] in circle.people:
+            return write_roster(db, env, self._checked_name(), members, new_key=False, names=names)
+        unchanged = [
+            person
+            for person in people
+            if person in circle.people and (circle.has_past(person) or not request.past)
+        ]
+        refuse_if_any(view, unchanged[:1], f"already in {circle.name}")
+        added = dict.fromkeys(people, circle.last.start if request.past else next_key_number(circle))
+        return write_roster(
+            db, env, self._checked_name(), {**members, **added}, new_key=not request.past, names=names
+        )
 
     def remove(
-        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
+        self,
+        db: Connection,
+        env: Environment,
+        view: PeopleView,
+        people: list[AuthorId],
+        request: CircleRequest,
     ) -> list[Record]:
         known = self.circle.members | self.circle.former
-        refuse(view, [one for one in people if one not in known][:1], f"not in {self.circle.name}")
-        staying = without(self.circle, people)
-        return write_roster(db, env, self._name(), staying, begin=True, barred=people, strict=how.strict)
+        refuse_if_any(
+            view, [person for person in people if person not in known][:1], f"not in {self.circle.name}"
+        )
+        staying = members_without(self.circle, people)
+        return write_roster(
+            db, env, self._checked_name(), staying, new_key=True, barred=people, strict=request.strict
+        )
 
-    def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
+    def remove_all(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         set_circle_choice(db, self.circle.id, is_in=False)
-        return write_roster(db, env, self._name(), {}, begin=True)
+        return write_roster(db, env, self._checked_name(), {}, new_key=True)
 
     def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         """Convert the circle into a team, which can have several admins and more members."""
-        needs = f"a second admin, a reader, a mailbox, or more than {MAX_MEMBERS} members,"
+        reason = f"a second admin, a reader, a mailbox, or more than {MAX_MEMBERS} members,"
         if env.store.pause.is_active:
-            raise conflict(f"{needs} must wait while sharing is paused", "review this computer's state first")
-        if lacking(db, [env.keys.author], Ability.TEAM_LOG):
-            raise conflict(
-                f"{needs} needs a newer pkn on another computer of yours",
+            raise conflict_error(
+                f"{reason} must wait while sharing is paused", "review this computer's state first"
+            )
+        if people_without_ability(db, [env.keys.author], Ability.TEAM_LOG):
+            raise conflict_error(
+                f"{reason} needs a newer pkn on another computer of yours",
                 "update and connect it, or remove that device",
             )
         writer = TeamWriter(db, env, self.circle.id)
-        writer.take_over(self.circle, self.invitations(db, env.keys.author, env.now()))
-        note_compared(db, self.circle.id, env.now())
+        writer.convert_roster(self.circle, self.invitations(db, env.keys.author, env.now()))
+        save_sync_time(db, self.circle.id, env.now())
         return TeamMembership(writer.team)
 
-    def key(self, db: Connection) -> EpochKey | None:
+    def current_key(self, db: Connection) -> EpochKey | None:
         return stored_key(db, self.circle.last.tag)
 
-    last_key = key
+    last_key = current_key
 
     def ensure_key(self, db: Connection, env: Environment) -> EpochKey | None:
-        return self.key(db)
+        return self.current_key(db)
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
         return self.circle.readable_by(person)
 
     def invitations(self, db: Connection, me: AuthorId, now: int) -> list[Link]:
         return [
-            invitation_act(one)
-            for one in saved_invitations(db, own=True)
-            if one.circle == self.circle.id
-            and one.person is None
-            and one.content.expires > now
-            and not self.is_suspended(db, me, one)
+            invitation_to_link(invitation)
+            for invitation in saved_invitations(db, own=True)
+            if invitation.circle == self.circle.id
+            and invitation.person is None
+            and invitation.content.expires > now
+            and not self.is_suspended(db, me, invitation)
         ]
 
     def add_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> bytes | None:
@@ -117,57 +147,61 @@ class RosterMembership:
 
         Removing another member changes the hash, and the invitation then stops working.
         """
-        return self._basis(db, env.keys.author)  # A changed hash suspends the invitation.
+        return self._revocation_hash(db, env.keys.author)  # A changed hash suspends the invitation.
 
-    def end_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
+    def revoke_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
         return None
 
-    def end_invitations(self, db: Connection, env: Environment, view: PeopleView) -> None:
+    def revoke_invitations(self, db: Connection, env: Environment, view: PeopleView) -> None:
         return None
 
     def is_suspended(self, db: Connection, me: AuthorId, saved: SavedInvitation) -> bool:
-        return saved.basis != self._basis(db, me)
+        return saved.basis != self._revocation_hash(db, me)
 
-    def shared_invitation(
+    def invitation_state(
         self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> None:
         return None
 
-    def admit(self, db: Connection, env: Environment, add: Add) -> Decision:
+    def admit(self, db: Connection, env: Environment, add: Add) -> MembershipDecision:
         circle = self.circle
         if len(circle.members | {add.person}) <= MAX_MEMBERS:
             members = {**circle.last.members, add.person: circle.last.start}
             names = {add.person: add.name} if add.name else {}
-            return JoinState.ADMITTED, write_roster(db, env, circle.name, members, begin=False, names=names)
+            return JoinState.ADMITTED, write_roster(db, env, circle.name, members, new_key=False, names=names)
         # Only the user decides to leave earlier programs behind.
-        if lacking(db, circle.people | {add.person}, Ability.TEAM_LOG):
+        if people_without_ability(db, circle.people | {add.person}, Ability.TEAM_LOG):
             return JoinState.FULL, None
         if env.store.pause.is_active:
             return JoinState.NOT_NOW, None
         return self.as_team(db, env).admit(db, env, add)
 
-    def let_leave(self, db: Connection, env: Environment, person: AuthorId) -> Decision:
-        staying = without(self.circle, [person])
-        return JoinState.ADMITTED, write_roster(db, env, self.circle.name, staying, begin=True)
+    def remove_on_request(self, db: Connection, env: Environment, person: AuthorId) -> MembershipDecision:
+        staying = members_without(self.circle, [person])
+        return JoinState.ADMITTED, write_roster(db, env, self.circle.name, staying, new_key=True)
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         if self.circle.owner == view.me:
-            raise conflict(f"{self.circle.name} is your own team", "delete it, or name another admin first")
+            raise conflict_error(
+                f"{self.circle.name} is your own team", "delete it, or name another admin first"
+            )
 
-    def note_leaving(self, db: Connection, me: AuthorId) -> None:
+    def record_leaving(self, db: Connection, me: AuthorId) -> None:
         set_circle_choice(db, self.circle.id, is_in=False)
-        LEFT_ROSTER_SEAT.of(self.circle.id).put(db, self._seat(me))
+        LEFT_ROSTER_SEAT.of(self.circle.id).put(db, self._join_marker(me))
 
-    def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
+    def is_leave_pending(self, db: Connection, me: AuthorId) -> bool:
         circle = self.circle
         if me not in circle.members:
             return False
         # A later place on the roster is an offer to come back.
-        if (given_up := LEFT_ROSTER_SEAT.of(circle.id).get(db)) is not None:
-            return given_up == self._seat(me)
-        return not any(mark(me) in one.membership.left for one in rosters(db) if one.circle == circle.id)
+        if (left_marker := LEFT_ROSTER_SEAT.of(circle.id).get(db)) is not None:
+            return left_marker == self._join_marker(me)
+        return not any(
+            mark(me) in roster.membership.left for roster in rosters(db) if roster.circle == circle.id
+        )
 
-    def is_offered(self, db: Connection, me: AuthorId) -> bool:
+    def is_joinable(self, db: Connection, me: AuthorId) -> bool:
         return me in self.circle.members
 
     def approvers(self) -> frozenset[AuthorId]:
@@ -179,23 +213,23 @@ class RosterMembership:
     def version(self) -> object:
         return self.circle.last.id
 
-    def _seat(self, me: AuthorId) -> bytes:
+    def _join_marker(self, me: AuthorId) -> bytes:
         """Return the time when the user last joined the circle, to identify this period of membership."""
         return b"%d" % self.circle.last.membership.joined.get(me, 0)
 
-    def _name(self) -> str:
+    def _checked_name(self) -> str:
         """Return the circle's name."""
         if self.circle.has_changes:  # It has just switched to several admins.
-            raise conflict(f"{self.circle.name} has just changed", "try again")
+            raise conflict_error(f"{self.circle.name} has just changed", "try again")
         return self.circle.name
 
-    def _basis(self, db: Connection, me: AuthorId) -> bytes | None:
+    def _revocation_hash(self, db: Connection, me: AuthorId) -> bytes | None:
         """Hash the events that disable older invitations: removed people or devices, and restored backups.
 
         Return None if the user (`me`) is not an admin of the circle.
         """
         circle, rollback = self.circle, last_rollback(db)
-        if me not in circle.admins or not is_in(db, me, circle):
+        if me not in circle.admins or not is_participant(db, me, circle):
             return None
         devices = sorted(device.hex() for author, device in removed_devices(db) if author == me)
         events = [circle.last.start, sorted(circle.removals), devices, rollback and rollback.time]

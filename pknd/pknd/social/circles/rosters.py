@@ -47,7 +47,7 @@ from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_CIRCLES = 256
 """Limit on stored circles. Above it, only trusted people can add the user to another circle."""
-_FIELD_BYTES = 64
+_NAMES_FIELD_BYTES = 64
 """Space reserved in a roster for encoding the field `names`."""
 
 
@@ -57,8 +57,8 @@ def write_roster(
     name: str,
     members: Mapping[AuthorId, int],
     *,
-    begin: bool,
-    start: int = 0,
+    new_key: bool,
+    min_key_number: int = 0,
     names: Mapping[AuthorId, str] | None = None,
     barred: Collection[AuthorId] = (),
     strict: bool = False,
@@ -66,43 +66,53 @@ def write_roster(
     """Sign a new member list for the user's circle `name`. Return the records to send.
 
     The circle's keys are numbered, and `members` maps each person to the oldest key that they may have.
-    No one gets keys below `start`. `begin` forces a new key. `names` sets members' names.
+    No one gets keys below `min_key_number`. `new_key` forces a new key. `names` sets members' names.
     People in `barred` count as removed now, even if they were already out.
     If `strict`, the records of removed people stay valid only if this machine already has them.
     """
     me = env.keys.author
     circle = named_circle(me, name)
-    before = rostered_circles(db).get(circle)
-    held = epochs_of(db, me, circle)
-    time = max(env.now(), 0 if before is None else before.last.time + 1)
-    called = {**claimed_names(db), **({} if before is None else before.names), **(names or {})}
-    called = {one: member_name(called.get(one, "")) for one in (me, *members)}
-    if before is None:
+    previous = rostered_circles(db).get(circle)
+    stored_epochs = epochs_of(db, me, circle)
+    time = max(env.now(), 0 if previous is None else previous.last.time + 1)
+    member_names = {**claimed_names(db), **({} if previous is None else previous.names), **(names or {})}
+    member_names = {person: member_name(member_names.get(person, "")) for person in (me, *members)}
+    if previous is None:
         membership = Membership().changed((), members, time)
     else:
         # People in `barred` count as removed now, also if they were out before.
-        membership = before.last.membership.changed(before.members.union(barred), members, time)
-        begin |= before.is_forked
-        start = max(start, before.last.start)
-    farewell = [] if before is None else farewell_roster(db, env, before, members, membership)
-    # Callers pass `begin` for a new key when a person leaves, or joins without access to earlier items.
+        membership = previous.last.membership.changed(previous.members.union(barred), members, time)
+        new_key |= previous.is_forked
+        min_key_number = max(min_key_number, previous.last.start)
+    farewell = [] if previous is None else write_farewell_roster(db, env, previous, members, membership)
+    # Callers pass `new_key` for a new key when a person leaves, or joins without access to earlier items.
     # Any other key than that of the last roster may be known to somebody who has left since.
-    if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
+    if (
+        new_key
+        or previous is None
+        or not stored_epochs[0].current
+        or stored_epochs[0].key.tag != previous.last.tag
+    ):
         begin_epoch(db, env, circle)
-        held = epochs_of(db, me, circle)
-    epoch, numbers = held[0].key, {} if before is None else before.epochs
-    number = numbers.get(epoch.tag, next_number(before))
-    # Keys are numbered. `members` gives each person's oldest key, and no one gets keys below `start`.
-    read_by_all = max([start, *members.values()])
+        stored_epochs = epochs_of(db, me, circle)
+    epoch, key_numbers = stored_epochs[0].key, {} if previous is None else previous.epochs
+    number = key_numbers.get(epoch.tag, next_key_number(previous))
+    # Keys are numbered. `members` gives each person's oldest key, and no one gets keys below
+    # `min_key_number`.
+    first_common_key = max([min_key_number, *members.values()])
     nonce = env.random_bytes(NONCE_BYTES)
     # A full grant has no room for both. Members get the older keys one by one, too.
-    room = EARLIER_KEYS - (len("/".join(called.values()).encode()) + _FIELD_BYTES) // KEY_BYTES
+    max_earlier_keys = (
+        EARLIER_KEYS - (len("/".join(member_names.values()).encode()) + _NAMES_FIELD_BYTES) // KEY_BYTES
+    )
     grants = farewell + sign_grants(
         db,
         env,
         epoch,
         members,
-        earlier=[one.key for one in held[1:] if numbers.get(one.key.tag, -1) >= read_by_all][:room],
+        earlier=[
+            older.key for older in stored_epochs[1:] if key_numbers.get(older.key.tag, -1) >= first_common_key
+        ][:max_earlier_keys],
         extra={
             ROSTER_FIELD: seal_roster(
                 name,
@@ -112,25 +122,25 @@ def write_roster(
                 epoch=epoch,
                 nonce=nonce,
                 membership=membership,
-                start=start,
-                names=called,
+                start=min_key_number,
+                names=member_names,
             )
         },
         # The last roster counts, also if the clock was set back.
-        not_before=0 if before is None else (farewell[-1].time if farewell else before.last.time) + 1,
+        not_before=0 if previous is None else (farewell[-1].time if farewell else previous.last.time) + 1,
     )
-    for person in () if before is None else sorted(before.members - members.keys()):
+    for person in () if previous is None else sorted(previous.members - members.keys()):
         grants += write_departure(db, env, circle, epoch, person, strict=strict)
     return grants
 
 
-def farewell_roster(
+def write_farewell_roster(
     db: sqlite3.Connection,
     env: Environment,
     circle: NamedCircle,
     members: Mapping[AuthorId, int],
     membership: Membership,
-    changes: Cid | None = None,
+    log_head: Cid | None = None,
 ) -> list[Record]:
     """Sign a member list under the old key, so that removed people can read that they were removed.
 
@@ -140,7 +150,7 @@ def farewell_roster(
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
         return []
-    staying = {one: first for one, first in last.members.items() if one in members}
+    staying = {person: first_key for person, first_key in last.members.items() if person in members}
     nonce = env.random_bytes(NONCE_BYTES)
     roster = seal_roster(
         last.name,
@@ -151,36 +161,36 @@ def farewell_roster(
         nonce=nonce,
         membership=membership,
         start=min(last.start, last.number),
-        changes=changes,
+        changes=log_head,
     )
     return sign_grants(
         db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
     )
 
 
-def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
+def farewell_records(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
     """Collect the records that tell a person which circles they are no longer in."""
     circles = rostered_circles(db)
-    last = {one.circle: one for one in rosters(db) if person in one.members}
+    last_rosters = {roster.circle: roster for roster in rosters(db) if person in roster.members}
     return [
         block
-        for name, roster in last.items()
+        for name, roster in last_rosters.items()
         if person not in circles[name].people
-        for block in _owners_grants(db, roster.owner, roster.tag)
+        for block in _owner_grant_blocks(db, roster.owner, roster.tag)
     ]
 
 
-def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
+def grant_to_new_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
     """Sign a circle's member list again, so that members' new devices with an older pkn get the circle's key.
 
     `audience` is the circle's id. Return the records to send.
     """
     circle = owned_roster_circles(db, env.keys.author).get(audience)
-    held = None if circle is None else get_record(db, circle.last.id)
+    stored_roster = None if circle is None else get_record(db, circle.last.id)
     # Only the device that signed the list does this. Another device might have an outdated list.
-    if circle is None or held is None or held.record.by != env.keys.device:
+    if circle is None or stored_roster is None or stored_roster.record.by != env.keys.device:
         return []
-    return write_roster(db, env, circle.name, circle.last.members, begin=False)
+    return write_roster(db, env, circle.name, circle.last.members, new_key=False)
 
 
 def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
@@ -188,88 +198,91 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
     grants: list[Record] = []
     for circle in owned_roster_circles(db, env.keys.author).values():
         if person in circle.members:
-            grants += write_roster(db, env, circle.name, without(circle, [person]), begin=True)
+            grants += write_roster(db, env, circle.name, members_without(circle, [person]), new_key=True)
     return grants
 
 
-def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
+def circles_needing_repair(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
     """Find the user's circles that have conflicting member lists or blocked members.
 
     Map each circle's name to its corrected member list, which leaves out blocked people.
     """
-    blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
+    blocked = {author for author, opinion in opinions(db).items() if opinion.trust == BLOCKED}
     return {
-        circle.name: without(circle, blocked)
+        circle.name: members_without(circle, blocked)
         for circle in owned_roster_circles(db, me).values()
         if circle.is_forked or circle.members & blocked  # Forked: it has conflicting member lists.
     }
 
 
-def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
+def repair_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
     """Repair the user's circles that have conflicting member lists or blocked members.
 
     Return the records to send to peers.
     """
-    forked = forked_circles(db, env.keys.author)
+    corrected_members = circles_needing_repair(db, env.keys.author)
     return [
         grant
-        for name, members in forked.items()
-        for grant in write_roster(db, env, name, members, begin=True)
+        for name, members in corrected_members.items()
+        for grant in write_roster(db, env, name, members, new_key=True)
     ]
 
 
-def without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
+def members_without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
     """Return a circle's member list without the given people."""
     # Each value is the number of the oldest key that the member may have.
-    return {one: first for one, first in circle.last.members.items() if one not in people}
+    return {person: first_key for person, first_key in circle.last.members.items() if person not in people}
 
 
-def next_number(circle: NamedCircle | None) -> int:
+def next_key_number(circle: NamedCircle | None) -> int:
     """Return the sequence number for a circle's next key."""
     return 0 if circle is None else max(circle.epochs.values()) + 1
 
 
-def take_rosters(
-    db: sqlite3.Connection, env: Environment, given: Sequence[tuple[Record, Sequence[EpochKey]]]
+def ingest_rosters(
+    db: sqlite3.Connection, env: Environment, received: Sequence[tuple[Record, Sequence[EpochKey]]]
 ) -> bool:
     """Store the member lists and keys that a peer sent, and return whether anything was new.
 
-    `given` pairs each verified record with the keys decrypted from that record.
+    `received` pairs each verified record with the keys decrypted from that record.
     """
     me, now = env.keys.author, env.now()
-    keys = {opened[0].tag: opened[0] for _, opened in given if opened}
-    held = {one.key.tag: one for one in epochs(db)}
-    keys |= {tag: one.key for tag, one in held.items()}
-    found = [
+    keys = {decrypted_keys[0].tag: decrypted_keys[0] for _, decrypted_keys in received if decrypted_keys}
+    stored_epochs = {epoch.key.tag: epoch for epoch in epochs(db)}
+    keys |= {tag: epoch.key for tag, epoch in stored_epochs.items()}
+    opened_rosters = [
         (record, roster)
-        for record, _ in given
+        for record, _ in received
         if isinstance(record.body, Grant)
         and record.body.tag in keys
-        and (record.body.tag not in held or held[record.body.tag].author == record.author)
+        and (record.body.tag not in stored_epochs or stored_epochs[record.body.tag].author == record.author)
         and not is_void(db, record)
         and (roster := open_roster(record, keys[record.body.tag])) is not None
-        and (roster.tag not in held or name_in(held[roster.tag].circle) in (None, roster.name))
+        and (
+            roster.tag not in stored_epochs
+            or name_in(stored_epochs[roster.tag].circle) in (None, roster.name)
+        )
     ]
-    known = rostered_circles(db)
-    circles = named_circles([*rosters(db), *(roster for _, roster in found)])
-    owners = {record.author for record, _ in found}
-    for record, _ in given:
+    known_circles = rostered_circles(db)
+    circles = named_circles([*rosters(db), *(roster for _, roster in opened_rosters)])
+    owners = {record.author for record, _ in opened_rosters}
+    for record, _ in received:
         if isinstance(record.body, Device) and record.author in owners:
             ingest(db, record, now=now)
-    welcome = {me, *(author for author, one in opinions(db).items() if one.trust == TRUSTED)}
-    new = False
-    for record, roster in found:
+    trusted_owners = {me, *(author for author, opinion in opinions(db).items() if opinion.trust == TRUSTED)}
+    changed = False
+    for record, roster in opened_rosters:
         circle = circles[roster.circle]
-        has_room = circle.owner in welcome or len(circles) <= MAX_CIRCLES
-        if circle.id not in known and not (me in circle.people and has_room):
+        has_room = circle.owner in trusted_owners or len(circles) <= MAX_CIRCLES
+        if circle.id not in known_circles and not (me in circle.people and has_room):
             continue
         if ingest(db, record, now=now).status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
             continue
         is_last = roster.tag == circle.last.tag
         key = keys[roster.tag]
-        new |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_last)
-        new |= circle.id not in known or known[circle.id].last != circle.last
-    return new
+        changed |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_last)
+        changed |= circle.id not in known_circles or known_circles[circle.id].last != circle.last
+    return changed
 
 
 def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
@@ -277,12 +290,12 @@ def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
 
     The caller can skip these lists when a peer sends them again.
     """
-    filed = {(one.circle, one.key.tag) for one in epochs(db)}
-    filed -= {(name, one.last.tag) for name, one in rostered_circles(db).items()}
-    return {one.id: one.tag for one in rosters(db) if (one.circle, one.tag) in filed}
+    past_epochs = {(epoch.circle, epoch.key.tag) for epoch in epochs(db)}
+    past_epochs -= {(name, circle.last.tag) for name, circle in rostered_circles(db).items()}
+    return {roster.id: roster.tag for roster in rosters(db) if (roster.circle, roster.tag) in past_epochs}
 
 
-def keys_for(
+def key_grants_for_device(
     db: sqlite3.Connection, env: Environment, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
 ) -> Iterator[bytes]:
     """Yield encoded records that give circle keys to a member's device. `tags` are the keys' ids.
@@ -290,20 +303,20 @@ def keys_for(
     Each key is encrypted for the device, and comes with a record signed by the circle's owner as proof.
     """
     for tag in tags:
-        epoch, grants = epoch_of(db, tag), list(_owners_grants(db, circle.owner, tag))
+        epoch, grants = epoch_of(db, tag), list(_owner_grant_blocks(db, circle.owner, tag))
         if epoch is not None and grants:
             yield from grants
-            yield _for_device(env, epoch.key, circle.owner, device).block
+            yield _sign_device_grant(env, epoch.key, circle.owner, device).block
 
 
-def _owners_grants(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> Iterator[bytes]:
+def _owner_grant_blocks(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> Iterator[bytes]:
     for grant in latest_grants(db, owner, tag):
         if (block := device_block(db, grant.by)) is not None:
             yield block
         yield grant.block
 
 
-def _for_device(env: Environment, epoch: EpochKey, owner: AuthorId, device: DeviceId) -> Record:
+def _sign_device_grant(env: Environment, epoch: EpochKey, owner: AuthorId, device: DeviceId) -> Record:
     box = seal_box(epoch.secret, device, env.random_bytes(KEY_BYTES))
     return sign_record(
         author=env.keys.author,

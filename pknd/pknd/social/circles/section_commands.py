@@ -7,43 +7,45 @@ import sqlite3
 from pkn_protocol.control.circles import Circle, CircleRequest
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
-from pknd.social.circles.arguments import checked_name, found_people
-from pknd.social.circles.commands import CircleCommands, stored
-from pknd.social.circles.legacy.abilities import Ability, lacking
-from pknd.social.circles.membership import find_own_circle, membership
+from pknd.social.circles.arguments import resolve_people, validate_circle_name
+from pknd.social.circles.commands import CircleCommands, reload_circle
+from pknd.social.circles.description import with_warnings
+from pknd.social.circles.legacy.abilities import Ability, people_without_ability
+from pknd.social.circles.membership import find_managed_circle, membership
 from pknd.social.circles.section_checks import check_new_section
 from pknd.social.circles.sections import write_section
-from pknd.social.circles.shown import with_warnings
-from pknd.social.circles.team_membership import conflict
+from pknd.social.circles.team_membership import conflict_error
 from pknd.storage.store.social.people import holder_of_petname
 
 
 class SectionCommands(CircleCommands):
     async def new_section(self, name: str, ref: str, request: CircleRequest) -> Circle:
         """Create a section of the team `ref`, with the user and the colleagues that the request names."""
-        env, view, name = self._env, self._people.view, checked_name(name)
-        team = find_own_circle(view, ref)
-        people = await env.store.read(lambda db: found_people(db, view, request.people))
-        await self._compare(team.id)
+        env, view, name = self._env, self._people.view, validate_circle_name(name)
+        team = find_managed_circle(view, ref)
+        people = await env.store.read(lambda db: resolve_people(db, view, request.people))
+        await self._sync_members(team.id)
 
-        def work(db: sqlite3.Connection) -> list[Record]:
-            current = stored(db, team)
+        def create(db: sqlite3.Connection) -> list[Record]:
+            current = reload_circle(db, team)
             membership(current).check_admin(view)
             check_new_section(db, env, view, name, current, people)
             if holder_of_petname(db, name) is not None:
-                raise conflict(f"you call a person {name!r}", "choose another name")
+                raise conflict_error(f"you call a person {name!r}", "choose another name")
             return write_section(db, env, name, current, people)
 
-        await self.announce(named_circle(view.me, name), await env.store.write(work))
-        said = [f"only these people read it; a removal from {team.name} also takes a person out of it"]
+        await self.announce_change(named_circle(view.me, name), await env.store.write(create))
+        warnings = [f"only these people read it; a removal from {team.name} also takes a person out of it"]
         if people and team.admins.isdisjoint(people):
-            said.append(
+            warnings.append(
                 "name a second admin for it: when one of its people leaves the team,"
                 " nobody can write in it until an admin of it is online"
             )
-        if older := await env.store.read(lambda db: lacking(db, frozenset(people), Ability.SECTIONS)):
-            said.append(
-                f"the older pkn of {view.listed(older)} may have to join it,"
+        if outdated := await env.store.read(
+            lambda db: people_without_ability(db, frozenset(people), Ability.SECTIONS)
+        ):
+            warnings.append(
+                f"the older pkn of {view.join_names(outdated)} may have to join it,"
                 " and writes for a removed person until an admin of the section repeats the removal"
             )
-        return with_warnings(await self.circle(f"me/{name}"), *said)
+        return with_warnings(await self.circle(f"me/{name}"), *warnings)

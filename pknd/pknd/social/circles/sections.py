@@ -11,9 +11,9 @@ from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.changes import READER, Add, Follows, Remove
 from pkn_protocol.teams.sections import followed_team, people_due_for_removal, people_to_remove
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
-from pknd.social.circles.team_upkeep import is_behind, may_act, note_compared
+from pknd.social.circles.team_upkeep import is_out_of_sync, may_auto_update, save_sync_time
 from pknd.social.circles.team_writer import TeamWriter
-from pknd.social.trust.view import is_in
+from pknd.social.trust.view import is_participant
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import set_circle_choice
 from pknd.storage.store.social.people import claimed_names
@@ -27,47 +27,50 @@ def write_section(
     me, names = env.keys.author, {**claimed_names(db), **team.names}
     audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
     set_circle_choice(db, audience, is_in=True)
-    note_compared(db, audience, env.now())
+    save_sync_time(db, audience, env.now())
     # The seats know `followed_team_id`, so no member ever holds the section as a plain circle.
     return TeamWriter(db, env, audience).finish(
         Add(me, names.get(me, ""), admin=True),
         Follows(team.id),
-        *(Add(one, names.get(one, ""), admin=one in team.admins, role=roles.get(one)) for one in people),
+        *(
+            Add(person, names.get(person, ""), admin=person in team.admins, role=roles.get(person))
+            for person in people
+        ),
     )
 
 
 def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> list[Team]:
     """List the sections that the user is an admin of, in one team or in all."""
     return [
-        one
-        for one in teams(db).values()
-        if one.followed_team_id is not None
-        and team in (None, one.followed_team_id)
-        and me in one.admins
-        and is_in(db, me, one)
+        section
+        for section in teams(db).values()
+        if section.followed_team_id is not None
+        and team in (None, section.followed_team_id)
+        and me in section.admins
+        and is_participant(db, me, section)
     ]
 
 
 def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[Team]:
     """List the team's sections in which both the user and `person` are admins, to demote `person` there."""
-    return [one for one in managed_sections(db, me, team) if person in one.admins]
+    return [section for section in managed_sections(db, me, team) if person in section.admins]
 
 
 def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[AuthorId]]:
     """Map section ids to the people whom this machine must remove because they are not in the team."""
-    me, found = env.keys.author, {}
+    me, removals = env.keys.author, {}
     for section in managed_sections(db, me):
         team = known_circle(db, section.followed_team_id or "")
         if team is None or not (people := people_to_remove(me, section, team)):
             continue
         # A machine that is behind may lack the person's return to the team.
-        is_current = not (is_behind(db, env, team) if isinstance(team, Team) else team.has_changes)
-        if is_current and may_act(db, env, section):
-            found[section.id] = people
-    return found
+        is_current = not (is_out_of_sync(db, env, team) if isinstance(team, Team) else team.has_changes)
+        if is_current and may_auto_update(db, env, section):
+            removals[section.id] = people
+    return removals
 
 
-def remove_due_people(db: Connection, env: Environment) -> list[Record]:
+def remove_stale_members(db: Connection, env: Environment) -> list[Record]:
     """Remove the people that `automatic_removals` finds from their sections. Return the records to send."""
     return [
         record
@@ -76,19 +79,19 @@ def remove_due_people(db: Connection, env: Environment) -> list[Record]:
     ]
 
 
-def repeat_removal(
+def remove_from_sections(
     db: Connection, env: Environment, team: str, people: Sequence[AuthorId], *, strict: bool
 ) -> list[Record]:
     """Remove `people` from a team's sections that the user is an admin of. Return the records to send."""
     return [
         record
         for section in managed_sections(db, env.keys.author, team)
-        if (out := sorted(section.people.intersection(people)))
-        for record in TeamWriter(db, env, section.id).finish(*map(Remove, out), strict=strict)
+        if (to_remove := sorted(section.people.intersection(people)))
+        for record in TeamWriter(db, env, section.id).finish(*map(Remove, to_remove), strict=strict)
     ]
 
 
-def stored_due(db: Connection, circle: AnyCircle | None) -> frozenset[AuthorId]:
+def read_stale_members(db: Connection, circle: AnyCircle | None) -> frozenset[AuthorId]:
     """Find the members of a section who must be removed from it because they are not in its team.
 
     This reads the database, which may have a removal that the cached `PeopleView` does not show yet.

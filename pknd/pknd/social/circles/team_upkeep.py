@@ -8,8 +8,8 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import Act, Lost, Remove
 from pkn_protocol.teams.team import Team
-from pknd.social.circles.legacy.team_rosters import missed_in_rosters, rosters_due
-from pknd.social.circles.team_writer import TeamWriter, losses, team_key
+from pknd.social.circles.legacy.team_rosters import acts_missing_from_log, is_legacy_roster_outdated
+from pknd.social.circles.team_writer import TeamWriter, device_losses, team_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_at
@@ -17,47 +17,54 @@ from pknd.storage.store.settings import FULLY_SYNCED_AT, LOST_DEVICE
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import change_arrival_times, team_of
 
-ABSENCE_MS = 7 * 24 * 3_600_000
+MAX_SYNC_AGE_MS = 7 * 24 * 3_600_000
 """Time without a sync after which this machine assumes that it has missed changes."""
 
 
-def compared_at(db: sqlite3.Connection, circle: str) -> int:
+def last_sync_time(db: sqlite3.Connection, circle: str) -> int:
     """Read when a circle's member list was last fully synced with a member, in ms since 1970."""
     return FULLY_SYNCED_AT.of(circle).get(db) or 0
 
 
-def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
+def save_sync_time(db: sqlite3.Connection, circle: str, now: int) -> None:
     FULLY_SYNCED_AT.of(circle).put(db, now)
 
 
-def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
-    """Tell whether `time` is at most `within` ms from `now`, and not before the last restore of a backup."""
+def is_recent(db: sqlite3.Connection, time: int, now: int, within_ms: float = MAX_SYNC_AGE_MS) -> bool:
+    """Tell whether `time` is at most `within_ms` ms from `now`, and not before the last restore of a
+    backup.
+    """
     rollback = last_rollback(db)
-    return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
+    return abs(now - time) <= within_ms and (rollback is None or _is_after(time, rollback.time, now))
 
 
-def _is_after(time: int, event: int, now: int) -> bool:
-    """Tell whether `time >= event`. Also return True if `event` is implausibly far in the future."""
+def _is_after(time: int, event_time: int, now: int) -> bool:
+    """Tell whether `time >= event_time`.
+
+    Also return True if `event_time` is implausibly far in the future.
+    """
     # An event far in the future is a clock error, and is ignored.
-    return time >= event or event > now + ABSENCE_MS
+    return time >= event_time or event_time > now + MAX_SYNC_AGE_MS
 
 
-def is_behind(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
+def is_out_of_sync(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
     """Tell whether this machine may have missed changes to a team, because its last sync is too old."""
     me = env.keys.author
-    is_alone = team.admins == {me} and len(devices_of(db, me)) == 1
-    return not is_recent(db, compared_at(db, team.id), env.now(), float("inf") if is_alone else ABSENCE_MS)
+    is_sole_admin_device = team.admins == {me} and len(devices_of(db, me)) == 1
+    return not is_recent(
+        db, last_sync_time(db, team.id), env.now(), float("inf") if is_sole_admin_device else MAX_SYNC_AGE_MS
+    )
 
 
-def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
+def may_auto_update(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
     """Tell whether this machine may change a team automatically, without a command from the user."""
     is_out = (
         env.keys.author not in team.people or removed_at(db, env.keys.author, env.keys.device) is not None
     )
-    return not (is_out or env.store.pause.is_active or is_behind(db, env, team))
+    return not (is_out or env.store.pause.is_active or is_out_of_sync(db, env, team))
 
 
-def note_loss(
+def save_device_loss(
     db: sqlite3.Connection, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> None:
     """Store when the user lost a device, so that the device's later changes to teams can be undone.
@@ -67,7 +74,7 @@ def note_loss(
     LOST_DEVICE.of(device).put(db, [time, received, now])
 
 
-def intruders(
+def find_intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
     """Find the people whom a thief may have added to a team or made admins, using the user's lost `device`.
@@ -78,45 +85,56 @@ def intruders(
     """
     arrivals = change_arrival_times(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
-    last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
+    last_arrival = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
     # Only changes between the device's loss and its removal count.
-    late = [
-        one.id
-        for one in team.log.changes
-        if one.by == device and (one.time > (time or now) or (received or now) < arrivals[one.id] <= last)
+    suspect_ids = [
+        change.id
+        for change in team.log.changes
+        if change.by == device
+        and (change.time > (time or now) or (received or now) < arrivals[change.id] <= last_arrival)
     ]
-    return team.brought_in_by(late)
+    return team.brought_in_by(suspect_ids)
 
 
-def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
+def needs_upkeep(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
     team, me = team_of(db, circle), env.keys.author
-    if team is None or me not in {team.owner, *team.admins} or not may_act(db, env, team):
+    if team is None or me not in {team.owner, *team.admins} or not may_auto_update(db, env, team):
         return False
     # Plain members make a key only when they write: all of them would do it at once.
-    return team_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team, env.now()))
+    return (
+        team_key(db, team) is None
+        or is_legacy_roster_outdated(db, me, team)
+        or bool(_pending_upkeep_acts(db, me, team, env.now()))
+    )
 
 
-def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
+def run_upkeep(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
     """Write a team's pending automatic changes, such as a new key. Return the records to send."""
     writer = TeamWriter(db, env, circle)
-    if not upkeep_due(db, env, circle):
+    if not needs_upkeep(db, env, circle):
         return []
     # These removals are of a thief's guests, or repeat one that has its own departure.
-    return writer.finish(*_due(db, env.keys.author, writer.team, env.now()), strict=True)
+    return writer.finish(*_pending_upkeep_acts(db, env.keys.author, writer.team, env.now()), strict=True)
 
 
-def _due(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
+def _pending_upkeep_acts(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
     if me not in team.admins:
         return []
     # Another device of the founder may have written rosters before it heard of the changes.
-    acts = missed_in_rosters(db, team) if team.owner == me else []
-    final = {act.device for _, act in team.log.acts(Lost) if act.final}
-    for loss in losses(db, team):
+    acts = acts_missing_from_log(db, team) if team.owner == me else []
+    finalised_devices = {act.device for _, act in team.log.acts(Lost) if act.final}
+    for loss in device_losses(db, team):
         person, device = loss.device
-        if person == me and loss.device not in final and (noted := LOST_DEVICE.of(device).get(db)):
-            time, received, removed = noted
+        if (
+            person == me
+            and loss.device not in finalised_devices
+            and (saved_loss := LOST_DEVICE.of(device).get(db))
+        ):
+            time, received, removal_time = saved_loss
             # A final loss voids all that it does not know.
-            if _is_after(compared_at(db, team.id), removed, now):
+            if _is_after(last_sync_time(db, team.id), removal_time, now):
                 acts.append(Lost(loss.retraction, final=True))
-                acts += map(Remove, sorted(intruders(db, team, device, time, received, removed) - {me}))
+                acts += map(
+                    Remove, sorted(find_intruders(db, team, device, time, received, removal_time) - {me})
+                )
     return acts

@@ -28,7 +28,11 @@ from pkn_protocol.teams.log import MAX_CHANGES, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
 from pknd.base.errors import DomainError
 from pknd.social.circles.departures import write_departure
-from pknd.social.circles.legacy.team_rosters import repeat_in_rosters, rosters_due, unlisted_epochs
+from pknd.social.circles.legacy.team_rosters import (
+    epochs_missing_from_log,
+    is_legacy_roster_outdated,
+    write_legacy_rosters,
+)
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.removed_devices import removal_notices, removed_at
@@ -47,11 +51,11 @@ class TeamWriter:
         self._db = db
         self._env = env
         self._circle = circle
-        self._seen: frozenset[AuthorId] = self.team.people
+        self._seen_members: frozenset[AuthorId] = self.team.people
         """Everyone who was a member at some point in this transaction."""
-        self._admins: frozenset[AuthorId] = self.team.admins
+        self._old_admins: frozenset[AuthorId] = self.team.admins
         """The admins before this transaction."""
-        self._readers: frozenset[AuthorId] = self.team.readers
+        self._old_readers: frozenset[AuthorId] = self.team.readers
 
     @property
     def team(self) -> Team:
@@ -65,10 +69,10 @@ class TeamWriter:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
             )
-        self._seen |= team.people
+        self._seen_members |= team.people
         try:
             # Members' newly removed devices go into the log first.
-            for act in (*_unnoted_losses(db, team), *acts):
+            for act in (*_unlogged_losses(db, team), *acts):
                 log = log.signed(act, author=keys.author, key=keys.device_key, time=now)
         except NotEntitled:
             if len(log.changes) >= MAX_CHANGES:
@@ -82,24 +86,24 @@ class TeamWriter:
             ) from None
         add_changes(db, dict.fromkeys(log.changes[len(team.log.changes) :], device), root=log.root, now=now)
 
-    def take_over(self, circle: NamedCircle, invitations: Iterable[Link]) -> None:
+    def convert_roster(self, circle: NamedCircle, invitations: Iterable[Link]) -> None:
         """Start the team's log by copying the members, keys and invitations of a circle with one owner."""
         names, start = {**claimed_names(self._db), **circle.names}, circle.last.start
         self.write(Add(circle.owner, names.get(circle.owner, ""), admin=True))
         self.write(
-            *unlisted_epochs(self._db, self.team),
-            *(Former(one, names.get(one, "")) for one in sorted(circle.former)),
+            *epochs_missing_from_log(self._db, self.team),
+            *(Former(person, names.get(person, "")) for person in sorted(circle.former)),
             *(
-                Add(one, names.get(one, ""), past=first <= start, first=first)
-                for one, first in circle.last.members.items()
+                Add(person, names.get(person, ""), past=first_key <= start, first=first_key)
+                for person, first_key in circle.last.members.items()
             ),
             *invitations,
         )
 
-    def key(self) -> EpochKey:
+    def ensure_key(self) -> EpochKey:
         """Return the key that encrypts new records, and create it if there is none."""
-        if (known := team_key(self._db, self.team)) is not None:
-            return known
+        if (current_key := team_key(self._db, self.team)) is not None:
+            return current_key
         secret = self._env.random_bytes(KEY_BYTES)
         self.write(Key(secret_hash(secret)))
         log = self.team.log
@@ -112,13 +116,13 @@ class TeamWriter:
         If `strict`, the records of removed people stay valid only if this machine already has them.
         """
         self.write(*acts)
-        db, env, key, records = self._db, self._env, self.key(), []
-        if rosters_due(db, env.keys.author, self.team):
+        db, env, key, records = self._db, self._env, self.ensure_key(), []
+        if is_legacy_roster_outdated(db, env.keys.author, self.team):
             if len(self.team.log.heads) > 1:
                 self.write(Merge())
-            records += repeat_in_rosters(db, env, self.team)
-        for person in sorted(self._seen - self.team.people):
-            is_admin, is_reader = person in self._admins, person in self._readers
+            records += write_legacy_rosters(db, env, self.team)
+        for person in sorted(self._seen_members - self.team.people):
+            is_admin, is_reader = person in self._old_admins, person in self._old_readers
             records += write_departure(
                 db, env, self._circle, key, person, strict=strict, is_admin=is_admin, is_reader=is_reader
             )
@@ -127,7 +131,7 @@ class TeamWriter:
 
 def team_key(db: sqlite3.Connection, team: Team) -> EpochKey | None:
     """Read the key that encrypts new records; None if a new key is needed."""
-    return None if _unnoted_losses(db, team) else stored_key(db, team.writing_tag)
+    return None if _unlogged_losses(db, team) else stored_key(db, team.writing_tag)
 
 
 def stored_key(db: sqlite3.Connection, tag: bytes | None) -> EpochKey | None:
@@ -135,7 +139,7 @@ def stored_key(db: sqlite3.Connection, tag: bytes | None) -> EpochKey | None:
     return None if epoch is None else epoch.key
 
 
-def losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
+def device_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     """List the devices that a team's members have removed from their identities, such as lost laptops."""
     return [
         Lost(decode_stored(block))
@@ -144,11 +148,11 @@ def losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     ]
 
 
-def _unnoted_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
+def _unlogged_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     """List the members' removed devices that are not in the team's log yet."""
-    noted, found = Counter(person for person, _ in team.log.lost), []
-    for loss in losses(db, team):
-        if loss.device not in team.log.lost and noted[loss.retraction.author] < MAX_LOST_DEVICES:
-            noted[loss.retraction.author] += 1
-            found.append(loss)
-    return found
+    loss_counts, unlogged = Counter(person for person, _ in team.log.lost), []
+    for loss in device_losses(db, team):
+        if loss.device not in team.log.lost and loss_counts[loss.retraction.author] < MAX_LOST_DEVICES:
+            loss_counts[loss.retraction.author] += 1
+            unlogged.append(loss)
+    return unlogged

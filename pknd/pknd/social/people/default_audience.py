@@ -10,11 +10,11 @@ from dataclasses import replace
 from pkn_protocol.control.status import Alert, Setting, Settings
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
-from pknd.social.trust.audiences import AUDIENCES, audience_label, circles_called, find_circle
+from pknd.social.trust.audiences import AUDIENCES, audience_label, find_circle, match_circles
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
-_KEY = "default_audience"
+_SETTING_KEY = "default_audience"
 
 
 @value_class
@@ -25,16 +25,16 @@ class UserSettings:
     people: CurrentView
 
     async def settings(self) -> Settings:
-        return Settings(tuple(map(self._shown, (await self.file.settings()).settings)))
+        return Settings(tuple(map(self._with_audience_label, (await self.file.settings()).settings)))
 
     async def setting(self, key: str) -> Setting:
-        return self._shown(await self.file.setting(key))
+        return self._with_audience_label(await self.file.setting(key))
 
     async def set(self, key: str, value: str) -> Setting:
         view = self.people.view
-        if key == _KEY and value not in AUDIENCES and circles_called(view.circles, view, value):
+        if key == _SETTING_KEY and value not in AUDIENCES and match_circles(view.circles, view, value):
             value = find_circle(view, value).id
-        return self._shown(await self.file.set(key, value))
+        return self._with_audience_label(await self.file.set(key, value))
 
     async def unset(self, key: str) -> Setting:
         return await self.file.unset(key)
@@ -44,9 +44,9 @@ class UserSettings:
         if (name := name_in(audience)) is None or audience in self.people.view.circles:
             return []
         text = f"your default audience is the team {name}, and you are no longer in it"
-        return [Alert("default-audience", text, f"change the setting {_KEY}")]
+        return [Alert("default-audience", text, f"change the setting {_SETTING_KEY}")]
 
-    def _shown(self, setting: Setting) -> Setting:
-        if setting.key != _KEY:
+    def _with_audience_label(self, setting: Setting) -> Setting:
+        if setting.key != _SETTING_KEY:
             return setting
         return replace(setting, value=audience_label(self.people.view, setting.value))

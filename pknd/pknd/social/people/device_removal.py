@@ -20,10 +20,10 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.facts import Progress
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.social.circles.renewal import renew_circles
-from pknd.social.circles.team_upkeep import intruders, note_loss
+from pknd.social.circles.key_rotation import rotate_circle_keys
+from pknd.social.circles.team_upkeep import find_intruders, save_device_loss
 from pknd.social.people.devices import Devices, find_device
-from pknd.social.people.removal_plan import Cutoff, RemovalPlan, cutoff_of, plan_removal
+from pknd.social.people.removal_plan import Cutoff, RemovalPlan, choose_cutoff, plan_removal
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
@@ -42,7 +42,7 @@ from pknd.storage.store.sources.shared_feeds import (
 from pknd.storage.store.sources.web_pages import count_missing_pages
 
 
-class Peers(Protocol):
+class PeerSync(Protocol):
     """The synchronisation, as far as a removal needs it."""
 
     def progress(self) -> Progress: ...
@@ -50,7 +50,7 @@ class Peers(Protocol):
     def reconnect(self) -> None: ...
 
 
-class Changes(Protocol):
+class TeamSync(Protocol):
     """The exchange of circles' changes."""
 
     async def compare(self, circle: str) -> set[AuthorId]: ...
@@ -62,13 +62,13 @@ class DeviceRemoval:
     """Writer of device retractions."""
 
     def __init__(
-        self, env: Environment, people: People, devices: Devices, peers: Peers, changes: Changes
+        self, env: Environment, people: People, devices: Devices, peer_sync: PeerSync, team_sync: TeamSync
     ) -> None:
         self._env = env
         self._people = people
         self._devices = devices
-        self._peers = peers
-        self._changes = changes
+        self._peer_sync = peer_sync
+        self._team_sync = team_sync
 
     async def remove_device(self, ref: str, request: RemoveDeviceRequest) -> RemovedDevice:
         """Retract a device's key, and begin new epochs. For one that is removed already, list the records of
@@ -77,32 +77,39 @@ class DeviceRemoval:
         Raises:
             DomainError: no such device, this one, missing or wrong words, or records are still arriving.
         """
-        env, known = self._env, (await self._devices.devices()).devices
-        found, added = find_device(known, ref), next(one.added for one in known if one.this)
-        self._check(found, request)
+        env, own_devices = self._env, (await self._devices.devices()).devices
+        target, this_device_added = (
+            find_device(own_devices, ref),
+            next(device.added for device in own_devices if device.this),
+        )
+        self._check_request(target, request)
         # A later removal only adds to the list.
-        if found.removed is None and not request.force:
-            await self._check_caught_up(found)
-        device, cutoff, now = DeviceId(bytes.fromhex(found.id)), cutoff_of(request, added=added), env.now()
+        if target.removed is None and not request.force:
+            await self._check_caught_up(target)
+        device, cutoff, now = (
+            DeviceId(bytes.fromhex(target.id)),
+            choose_cutoff(request, this_device_added=this_device_added),
+            env.now(),
+        )
         trusted: list[str] = []
-        losses = await env.store.read(lambda db: list(self._losses(db, device, cutoff)))
+        loss_warnings = await env.store.read(lambda db: list(self._loss_warnings(db, device, cutoff)))
         if request.dry_run:
             plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
         else:
             key = await asyncio.to_thread(load_author_key, env.home / "keys", env.keys.author, request.words)
-            plan, written = await env.store.write(lambda db: self._remove(db, key, device, cutoff))
-            log.event("people.device_removed", device=found.id[:16], kept=plan.kept.count)
-            await self._people.circles_changed(written)
-            await asyncio.gather(*map(self._changes.compare, self._people.view.teams))
-            await self._changes.write_due_changes()
-            if found.removed is not None and plan.remaining:
+            plan, written = await env.store.write(lambda db: self._write_removal(db, key, device, cutoff))
+            log.event("people.device_removed", device=target.id[:16], kept=plan.kept.count)
+            await self._people.on_circles_changed(written)
+            await asyncio.gather(*map(self._team_sync.compare, self._people.view.teams))
+            await self._team_sync.write_due_changes()
+            if target.removed is not None and plan.valid_ids:
                 # Peers leave out what they have refused for as long as the connection lasts.
-                self._peers.reconnect()
-            trusted = sorted(self._people.view.name(one)[0] for one in self._people.view.trusted)
+                self._peer_sync.reconnect()
+            trusted = sorted(self._people.view.name(person)[0] for person in self._people.view.trusted)
         recovered = await env.store.read(recovery_progress) is not None
         return RemovedDevice(
-            id=found.id,
-            name=found.name,
+            id=target.id,
+            name=target.name,
             as_of=now,
             kept=plan.kept.count,
             deleted=plan.deleted.count,
@@ -110,27 +117,27 @@ class DeviceRemoval:
             last_deleted=tuple(plan.deleted.last),
             dry_run=request.dry_run,
             trusted=tuple(trusted),
-            warnings=(*_warnings(plan, recovered=recovered), *losses) if request.dry_run else (),
+            warnings=(*_plan_warnings(plan, recovered=recovered), *loss_warnings) if request.dry_run else (),
         )
 
-    def _losses(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
+    def _loss_warnings(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
         view, advice = self._people.view, "update pkn there, and let the two computers meet first"
         if pages := count_missing_pages(db, view.me, device):
             yield f"this computer lacks {count(pages, 'article')} saved on it: {advice}"
         if has_unshared_feeds(db, view.me, device):
             yield f"it may follow feeds that this computer lacks: {advice}"
         for team in teams(db).values():
-            if found := intruders(db, team, device, cutoff.time, cutoff.received, self._env.now()) - {
-                view.me
-            }:
-                names = ", ".join(sorted(view.name(one)[0] for one in found))
+            if intruder_ids := find_intruders(
+                db, team, device, cutoff.time, cutoff.received, self._env.now()
+            ) - {view.me}:
+                names = ", ".join(sorted(view.name(person)[0] for person in intruder_ids))
                 yield f"{team.name} loses the people whom it added or promoted after the loss: {names}"
 
-    def _check(self, found: OwnDevice, request: RemoveDeviceRequest) -> None:
-        if found.this:
+    def _check_request(self, target: OwnDevice, request: RemoveDeviceRequest) -> None:
+        if target.this:
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{found.name} is this computer, which cannot remove itself",
+                f"{target.name} is this computer, which cannot remove itself",
                 "remove it from another computer of yours",
             )
         if request.since is not None and request.since > self._env.now():
@@ -138,38 +145,41 @@ class DeviceRemoval:
                 ErrorCode.BAD_REQUEST, "the time of the loss lies in the future", "name an earlier one"
             )
 
-    async def _check_caught_up(self, found: OwnDevice) -> None:
+    async def _check_caught_up(self, target: OwnDevice) -> None:
         """Friends delete the records that this machine cannot list."""
         view = self._people.view
         if missing := await self._env.store.read(lambda db: unrecovered_circles(db, view.me)):
             names = ", ".join(audience_label(view, circle) for circle in missing)
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"what {found.name} wrote for {names} is not here yet, and would be lost",
+                f"what {target.name} wrote for {names} is not here yet, and would be lost",
                 Notice("connect to one of its readers first, or use --force", code=NoticeCode.NOT_CAUGHT_UP),
             )
-        if self._peers.progress().known:
+        if self._peer_sync.progress().known:
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"records are still arriving, and missing ones of {found.name} would be lost",
+                f"records are still arriving, and missing ones of {target.name} would be lost",
                 Notice("try again in a moment, or use --force", code=NoticeCode.NOT_CAUGHT_UP),
             )
 
-    def _remove(
+    def _write_removal(
         self, db: sqlite3.Connection, key: Ed25519Key, device: DeviceId, cutoff: Cutoff
     ) -> tuple[RemovalPlan, list[Record]]:
         """Do all of it in one transaction, so that no key is made for people whom the thief let in."""
         env, me, now = self._env, self._env.keys.author, self._env.now()
-        plan, before = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
-        added, openers = _intruders(db, plan.void), [env.keys.device_key, key]
-        forget_void_states(db, me, openers, plan.void)
-        note_loss(db, device, cutoff.time, cutoff.received, now)
+        plan, earlier_removal = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
+        roster_intruders, decryption_keys = (
+            _find_roster_intruders(db, plan.void_ids),
+            [env.keys.device_key, key],
+        )
+        forget_void_states(db, me, decryption_keys, plan.void_ids)
+        save_device_loss(db, device, cutoff.time, cutoff.received, now)
         records = []
-        if before is None or plan.remaining:
+        if earlier_removal is None or plan.valid_ids:
             # A peer may get this removal before an earlier one, and deletes what it does not list.
-            listed = plan.remaining | ids_listed_as_valid(db, me, device)
+            valid_ids = plan.valid_ids | ids_listed_as_valid(db, me, device)
             # The time tells the parts of one removal from those of another.
-            records = removal_records(key, device, listed, time=max(now, (before or 0) + 1))
+            records = removal_records(key, device, valid_ids, time=max(now, (earlier_removal or 0) + 1))
         for record in records:
             if (outcome := ingest(db, record, now=now)).status is not IngestStatus.ADDED:
                 raise DomainError(
@@ -179,23 +189,23 @@ class DeviceRemoval:
                 )
         # Ingesting deletes nothing in a home that once had this key.
         delete_void_records(db, me, device)
-        restore_state(db, me, openers, now=now)
-        return plan, records + renew_circles(db, env, added)
+        restore_state(db, me, decryption_keys, now=now)
+        return plan, records + rotate_circle_keys(db, env, roster_intruders)
 
 
-def _intruders(db: sqlite3.Connection, void: Collection[Cid]) -> dict[str, set[AuthorId]]:
+def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) -> dict[str, set[AuthorId]]:
     """Find the people whom void rosters added to each circle. Later rosters may have copied them."""
     members: dict[str, set[AuthorId]] = defaultdict(set)
     added: dict[str, set[AuthorId]] = defaultdict(set)
     for roster in rosters(db):
-        if roster.id in void:
+        if roster.id in void_ids:
             added[roster.circle] |= roster.members.keys() - members[roster.circle]
         else:
             members[roster.circle] = set(roster.members)
     return added
 
 
-def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
+def _plan_warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
     if plan.cutoff.time is None:
         yield Notice(
             "all that has arrived from it stays valid; if somebody else may have used it, say --since when",
@@ -206,14 +216,14 @@ def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
             "only dates decide here, and a thief can date records back: look through what stays",
             code=NoticeCode.ONLY_DATES,
         )
-    elif plan.late:
+    elif plan.late_arrivals:
         yield Notice(
-            f"{plan.late} dated before the loss arrived after it; --by-date keeps them",
+            f"{plan.late_arrivals} dated before the loss arrived after it; --by-date keeps them",
             code=NoticeCode.ARRIVED_AFTER_LOSS,
         )
-    if plan.without_content:
+    if plan.missing_contents:
         yield Notice(
-            f"this computer lacks the content of {plan.without_content} of its pages: fetch it first",
+            f"this computer lacks the content of {plan.missing_contents} of its pages: fetch it first",
             code=NoticeCode.CONTENT_NOT_HERE,
         )
     if recovered:

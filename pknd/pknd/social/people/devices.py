@@ -19,11 +19,11 @@ from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.peers import get_peer
 
-NAME_CHARS = 64
+MAX_NAME_CHARS = 64
 _MIN_ID_DIGITS = 4
-_THIS = "this"
+_THIS_DEVICE_REF = "this"
 
-_UNSEEN_MS = 31 * 86_400_000
+_UNSEEN_ALERT_MS = 31 * 86_400_000
 """Longer than a holiday."""
 
 
@@ -35,7 +35,7 @@ class Devices:
         self._is_connected = is_connected
 
     async def devices(self) -> OwnDevices:
-        return OwnDevices(await self._env.store.read(self._listed))
+        return OwnDevices(await self._env.store.read(self._read_devices))
 
     async def alerts(self) -> list[Alert]:
         step = Notice(
@@ -46,10 +46,10 @@ class Devices:
             Alert("device-unseen", text.format(device.name), hint=step, since=device.last_seen)
             for device in (await self.devices()).devices
             if not (device.this or device.connected or device.removed)
-            and self._env.now() - (device.last_seen or device.added) > _UNSEEN_MS
+            and self._env.now() - (device.last_seen or device.added) > _UNSEEN_ALERT_MS
         ]
 
-    async def keep_name(self) -> None:
+    async def save_default_name(self) -> None:
         """Store this device's name, so that a backup knows it on another host."""
         await self._env.store.write(lambda db: name_if_unnamed(db, self._env.keys.device))
 
@@ -64,22 +64,24 @@ class Devices:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
                 f"{name[:80]!r} cannot be the name of a device",
-                f"choose another name of 1 to {NAME_CHARS} characters",
+                f"choose another name of 1 to {MAX_NAME_CHARS} characters",
             )
 
-        def work(db: sqlite3.Connection) -> OwnDevice:
-            known = self._listed(db)
-            found = find_device(known, ref)
-            if any(one.name.casefold() == name.casefold() and one.id != found.id for one in known):
+        def rename(db: sqlite3.Connection) -> OwnDevice:
+            devices = self._read_devices(db)
+            target = find_device(devices, ref)
+            if any(
+                device.name.casefold() == name.casefold() and device.id != target.id for device in devices
+            ):
                 raise DomainError(
                     ErrorCode.CONFLICT, f"another device is called {name!r}", "choose another name"
                 )
-            set_device_name(db, DeviceId(bytes.fromhex(found.id)), name)
-            return replace(found, name=name)
+            set_device_name(db, DeviceId(bytes.fromhex(target.id)), name)
+            return replace(target, name=name)
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(rename)
 
-    def _listed(self, db: sqlite3.Connection) -> tuple[OwnDevice, ...]:
+    def _read_devices(self, db: sqlite3.Connection) -> tuple[OwnDevice, ...]:
         keys = self._env.keys
         names = {keys.device: host_name()} | device_names(db)
         rows = db.execute(
@@ -101,40 +103,46 @@ class Devices:
         )
 
 
-def find_device(known: Sequence[OwnDevice], ref: str) -> OwnDevice:
+def find_device(devices: Sequence[OwnDevice], ref: str) -> OwnDevice:
     """Find a device by its name, the beginning of its key, or the word `this`.
 
     Raises:
         DomainError: none matches, or several do.
     """
     text = " ".join(ref.split()).casefold()
-    found = [one for one in known if one.name.casefold() == text or (one.this and text == _THIS)]
+    matches = [
+        device
+        for device in devices
+        if device.name.casefold() == text or (device.this and text == _THIS_DEVICE_REF)
+    ]
     if len(text) >= _MIN_ID_DIGITS:
-        found += [one for one in known if one.id.startswith(text) and one not in found]
-    if not found:
+        matches += [device for device in devices if device.id.startswith(text) and device not in matches]
+    if not matches:
         raise DomainError(
             ErrorCode.NO_SUCH_DEVICE, f"no device of yours matches {ref[:80]!r}", NextStep(Step.LIST_DEVICES)
         )
-    if len(found) > 1:
-        candidates = tuple(Candidate(one.id[:16], one.name) for one in found)
+    if len(matches) > 1:
+        candidates = tuple(Candidate(device.id[:16], device.name) for device in matches)
         raise DomainError(
-            ErrorCode.AMBIGUOUS, f"{len(found)} devices match {ref!r}", "type its id", candidates
+            ErrorCode.AMBIGUOUS, f"{len(matches)} devices match {ref!r}", "type its id", candidates
         )
-    return found[0]
+    return matches[0]
 
 
-def name_if_unnamed(db: sqlite3.Connection, device: DeviceId, wished: str | None = None) -> None:
+def name_if_unnamed(db: sqlite3.Connection, device: DeviceId, preferred_name: str | None = None) -> None:
     """Give a device its first name, by default this host's, with a number if another device has it."""
     names = device_names(db)
     if device not in names:
-        name = wished if wished is not None and is_device_name(wished) else host_name()
-        taken = {one.casefold() for one in names.values()}
-        choices = chain([name], (f"{name[: NAME_CHARS - 4]}-{number}" for number in count(2)))
-        set_device_name(db, device, next(one for one in choices if one.casefold() not in taken))
+        name = (
+            preferred_name if preferred_name is not None and is_device_name(preferred_name) else host_name()
+        )
+        used_names = {used_name.casefold() for used_name in names.values()}
+        choices = chain([name], (f"{name[: MAX_NAME_CHARS - 4]}-{number}" for number in count(2)))
+        set_device_name(db, device, next(choice for choice in choices if choice.casefold() not in used_names))
 
 
 def is_device_name(name: str) -> bool:
-    return 0 < len(name) <= NAME_CHARS and name.isprintable() and name.casefold() != _THIS
+    return 0 < len(name) <= MAX_NAME_CHARS and name.isprintable() and name.casefold() != _THIS_DEVICE_REF
 
 
 def host_name() -> str:

@@ -12,40 +12,40 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.news.arrivals import queue_arrivals
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, list_items
 
-TOLD_AT_FIRST = 5
+INITIAL_NEWS_ITEMS = 5
 """Items; `pkn news` prints a line for each of so many by one person."""
-_TITLES = 5
+_MAX_TITLES = 5
 
 
-def readable(db: sqlite3.Connection, view: PeopleView, *, now: int) -> Readable:
+def summarise_trusted_items(db: sqlite3.Connection, view: PeopleView, *, now: int) -> Readable:
     """Count the items by kind, and name the newest; `now` in ms."""
-    wanted = ItemFilter(author=view.me, audience=TRUSTED, now=now)
-    clause, values = filter_clauses(wanted)
+    item_filter = ItemFilter(author=view.me, audience=TRUSTED, now=now)
+    clause, values = filter_clauses(item_filter)
     rows = db.execute(
         f"SELECT kind, count(*), min(time) FROM record WHERE {clause} GROUP BY kind"  # noqa: S608
         " ORDER BY count(*) DESC, kind",
         values,
     ).fetchall()
-    bodies = [held.record.body for held in list_items(db, wanted, limit=_TITLES)]
+    bodies = [stored.record.body for stored in list_items(db, item_filter, limit=_MAX_TITLES)]
     return Readable(
         items=sum(count for _, count, _ in rows),
         kinds={str(kind): count for kind, count, _ in rows},
         since=min((time for _, _, time in rows), default=None),
         newest=tuple(body.title for body in bodies if isinstance(body, Item)),
-        friends=tuple(sorted(view.name(one)[0] for one in view.trusted)),
+        friends=tuple(sorted(view.name(person)[0] for person in view.trusted)),
     )
 
 
-def trust_ended(db: sqlite3.Connection, author: AuthorId) -> int:
+def trust_end_time(db: sqlite3.Connection, author: AuthorId) -> int:
     """Return when the user stopped trusting a person (ms); 0 if that is unknown or never happened."""
     row = db.execute("SELECT since FROM person WHERE author = ? AND trust = 'none'", (author,)).fetchone()
     return 0 if row is None else int(row[0])
 
 
-def tell_newest(db: sqlite3.Connection, author: AuthorId, *, after: int, now: int) -> None:
+def queue_newest_as_news(db: sqlite3.Connection, author: AuthorId, *, after: int, now: int) -> None:
     """Make the newest items of a person news, as if they had just arrived; times in ms.
 
     Items from before `after` were news already, while the person was trusted.
     """
-    found = list_items(db, ItemFilter(author=author, since=after or None, now=now), limit=TOLD_AT_FIRST)
-    queue_arrivals(db, [held.rowid for held in reversed(found)])
+    newest = list_items(db, ItemFilter(author=author, since=after or None, now=now), limit=INITIAL_NEWS_ITEMS)
+    queue_arrivals(db, [stored.rowid for stored in reversed(newest)])

@@ -21,7 +21,7 @@ from pknd.storage.store.social.people import device_block, device_record_id
 from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
 
-def founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
+def write_founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
     """Write the `device` record and the profile if they are missing or the name has changed.
 
     A home whose keys are older than its database gets its name, and all else, from friends. Any other
@@ -40,25 +40,29 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
         else:
             # An earlier identity may have been promised that its friends stay unknown to each other.
             LEADS_BY_DEFAULT.put(db, b"")
-        record = record or _device_record(env, now)
+        record = record or _sign_device_record(env, now)
         ingest(db, record, now=now)
         written.append(record)
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # They are older than this database, which was made anew from parts of another one.
         begin_recovery(db, now)
-    held = current_record(db, keys.author, "profile")
-    known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
-    if name is None and known is None and recovery_progress(db) is None:
+    profile = current_record(db, keys.author, "profile")
+    stored_name = (
+        profile.record.body.name if profile is not None and isinstance(profile.record.body, Profile) else None
+    )
+    if name is None and stored_name is None and recovery_progress(db) is None:
         STARTED_WITHOUT_NAME.put(db, True)
-    if name is not None and name != known:
-        description = held.record.body.description if held and isinstance(held.record.body, Profile) else ""
+    if name is not None and name != stored_name:
+        description = (
+            profile.record.body.description if profile and isinstance(profile.record.body, Profile) else ""
+        )
         record = sign_record(
             author=keys.author,
             key=keys.device_key,
             time=now,
             kind="profile",
             body=Profile(name, description),
-            replaces=(held.record.id,) if held is not None else (),
+            replaces=(profile.record.id,) if profile is not None else (),
         )
         ingest(db, record, now=now)
         written.append(record)
@@ -69,7 +73,7 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
     return written
 
 
-def _device_record(env: Environment, now: int) -> Record:
+def _sign_device_record(env: Environment, now: int) -> Record:
     keys = env.keys
     if keys.author_key is None:
         raise DomainError(

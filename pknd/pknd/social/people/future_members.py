@@ -18,8 +18,8 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.membership import Membership, mark
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle, Roster, seal_roster
-from pknd.social.circles.rosters import without, write_roster
-from pknd.social.people.future_records import CopyWriter, NotRepeated
+from pknd.social.circles.rosters import members_without, write_roster
+from pknd.social.people.future_records import CopyWriter, IneffectiveCopy
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import (
@@ -36,25 +36,27 @@ from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import device_record_id
 from pknd.storage.store.social.teams import owned_roster_circles
 
-_KINDS = ("profile", "vouch", "grant", DEPARTURE, "relayed", "copies", "recovery")
+_REPAIRABLE_KINDS = ("profile", "vouch", "grant", DEPARTURE, "relayed", "copies", "recovery")
 # A roster of another own device would outrank this one's copies.
-_FUTURE = (
+_FUTURE_RECORDS_SQL = (
     f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = ? AND author = ? AND time > ?"  # noqa: S608
     " AND understood AND (signer = ? OR kind = 'grant') ORDER BY time, rowid"
 )
 
 
-def future_kinds(db: sqlite3.Connection, env: Environment, now: int) -> list[str]:
+def future_dated_kinds(db: sqlite3.Connection, env: Environment, now: int) -> list[str]:
     """List the kinds that `redate_kind` can repair at `now`, in the order in which peers need them."""
     keys, latest = env.keys, now + REFUSED_AHEAD_MS
-    first = ["device"] if keys.author_key and has_joined_after(db, keys.device, latest) else []
+    device_kinds = ["device"] if keys.author_key and has_joined_after(db, keys.device, latest) else []
     values = (keys.author, latest, keys.device)
-    return first + [kind for kind in _KINDS if db.execute(_FUTURE, (kind, *values)).fetchone()]
+    return device_kinds + [
+        kind for kind in _REPAIRABLE_KINDS if db.execute(_FUTURE_RECORDS_SQL, (kind, *values)).fetchone()
+    ]
 
 
 def has_joined_after(db: sqlite3.Connection, device: DeviceId, time: int) -> bool:
-    joined = device_record_id(db, device)
-    return joined is not None and (time_of(db, joined) or 0) > time
+    record_id = device_record_id(db, device)
+    return record_id is not None and (time_of(db, record_id) or 0) > time
 
 
 def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Record]:
@@ -68,68 +70,89 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
         OWN_STATE.put(db, b"")  # Their writer replaces them.
         return []
     latest = now + REFUSED_AHEAD_MS
-    originals = list(map(stored_from_row, db.execute(_FUTURE, (kind, keys.author, latest, keys.device))))
-    own = {roster.id: roster for roster in rosters(db) if roster.owner == keys.author and kind == "grant"}
-    kept = [roster for roster in own.values() if roster.time <= latest]
-    writer, copies = CopyWriter(db, env), dict[Cid, Cid]()
-    dates = _Dates(max([now, *(roster.time for roster in kept)]), latest)
-    for held in originals:
-        old, extra = held.record, dict(held.record.extra)
-        if (roster := own.get(old.id)) is not None:
+    originals = list(
+        map(stored_from_row, db.execute(_FUTURE_RECORDS_SQL, (kind, keys.author, latest, keys.device)))
+    )
+    own_rosters = {
+        roster.id: roster for roster in rosters(db) if roster.owner == keys.author and kind == "grant"
+    }
+    well_dated_rosters = [roster for roster in own_rosters.values() if roster.time <= latest]
+    writer, copy_ids = CopyWriter(db, env), dict[Cid, Cid]()
+    dates = _TimeCorrector(max([now, *(roster.time for roster in well_dated_rosters)]), latest)
+    for original in originals:
+        old, extra = original.record, dict(original.record.extra)
+        if (roster := own_rosters.get(old.id)) is not None:
             corrected = ROSTER_CORRECTED_AT.of(roster.circle)
             corrected.put(db, max(old.time, corrected.get(db) or 0))
-            extra[ROSTER_FIELD] = _resealed(
-                db, env, roster, dates.of_members(roster, _last_before(db, held, roster, kept))
+            extra[ROSTER_FIELD] = _reseal_roster(
+                db,
+                env,
+                roster,
+                dates.correct_membership(
+                    roster, _previous_roster_time(db, original, roster, well_dated_rosters)
+                ),
             )
         if kind == DEPARTURE and extra.get("floor") == old.time:
             extra["floor"] = now
-        replaces = (*(copies.get(cid, cid) for cid in old.replaces), old.id)[-REPLACES:]
-        copies[old.id] = writer.write(
-            replace(old, extra=extra, replaces=replaces), held, dates.of(old.time)
+        replaces = (*(copy_ids.get(cid, cid) for cid in old.replaces), old.id)[-REPLACES:]
+        copy_ids[old.id] = writer.write(
+            replace(old, extra=extra, replaces=replaces), original, dates.correct_time(old.time)
         ).id
-    remove_records(db, [held.rowid for held in originals])
+    remove_records(db, [original.rowid for original in originals])
     for circle in owned_roster_circles(db, keys.author).values():
-        first = next((held for held in originals if held.scope in circle.epochs), None) if own else None
-        if first and (out := _failed_removals(db, circle, first.rowid)):
-            writer.written += write_roster(db, env, circle.name, without(circle, out), begin=True)
+        first_original = (
+            next((original for original in originals if original.scope in circle.epochs), None)
+            if own_rosters
+            else None
+        )
+        if first_original and (still_listed := _failed_removals(db, circle, first_original.rowid)):
+            writer.written += write_roster(
+                db, env, circle.name, members_without(circle, still_listed), new_key=True
+            )
     return writer.written
 
 
-class _Dates:
+class _TimeCorrector:
     """New times for those after `latest`. Equal times stay equal, since they join the parts of one act."""
 
     def __init__(self, start: int, latest: int) -> None:
         self._start, self._latest = start, latest
-        self._times: dict[int, int] = {}
-        self._joined: dict[tuple[AuthorId, int], int] = {}
-        self._left: dict[tuple[str, bytes], int] = {}
+        self._new_times: dict[int, int] = {}
+        self._join_times: dict[tuple[AuthorId, int], int] = {}
+        self._leave_times: dict[tuple[str, bytes], int] = {}
 
-    def of(self, time: int) -> int:
+    def correct_time(self, time: int) -> int:
         return (
-            time if time <= self._latest else self._times.setdefault(time, self._start + len(self._times) + 1)
+            time
+            if time <= self._latest
+            else self._new_times.setdefault(time, self._start + len(self._new_times) + 1)
         )
 
-    def of_members(self, roster: Roster, known_until: int) -> Membership:
+    def correct_membership(self, roster: Roster, known_until: int) -> Membership:
         """Date each joining as early as it can have been, so that another device's removal outranks it."""
-        left = {who: self.of(time) for who, time in roster.membership.left.items()}
-        self._left |= {(roster.circle, who): time for who, time in left.items()}
+        left = {person_mark: self.correct_time(time) for person_mark, time in roster.membership.left.items()}
+        self._leave_times |= {(roster.circle, person_mark): time for person_mark, time in left.items()}
         joined = dict(roster.membership.joined)
         for person, time in joined.items():
             if time > self._latest:
-                earliest = max(known_until, self._left.get((roster.circle, mark(person)), 0)) + 1
-                joined[person] = self._joined.setdefault((person, time), earliest)
+                earliest = max(known_until, self._leave_times.get((roster.circle, mark(person)), 0)) + 1
+                joined[person] = self._join_times.setdefault((person, time), earliest)
         return Membership(joined, left)
 
 
-def _last_before(db: sqlite3.Connection, held: StoredRecord, roster: Roster, kept: Sequence[Roster]) -> int:
+def _previous_roster_time(
+    db: sqlite3.Connection, original: StoredRecord, roster: Roster, well_dated_rosters: Sequence[Roster]
+) -> int:
     """Find the time of the circle's last rightly dated roster that was stored before this one."""
-    grants = (get_record(db, other.id) for other in reversed(kept) if other.circle == roster.circle)
-    return next((grant.record.time for grant in grants if grant and grant.rowid < held.rowid), 0)
+    grants = (
+        get_record(db, other.id) for other in reversed(well_dated_rosters) if other.circle == roster.circle
+    )
+    return next((grant.record.time for grant in grants if grant and grant.rowid < original.rowid), 0)
 
 
-def _resealed(db: sqlite3.Connection, env: Environment, roster: Roster, membership: Membership) -> bytes:
+def _reseal_roster(db: sqlite3.Connection, env: Environment, roster: Roster, membership: Membership) -> bytes:
     if (epoch := epoch_of(db, roster.tag)) is None:
-        raise NotRepeated
+        raise IneffectiveCopy
     return seal_roster(
         roster.name,
         roster.number,

@@ -50,27 +50,27 @@ from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.social.circles import epoch_of
 
-_KINDS = ", ".join(
-    f"'{one}'" for one in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
+_KINDS_SQL = ", ".join(
+    f"'{kind}'" for kind in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
 )
-_OWN = f"author = :me AND +kind IN ({_KINDS}) AND understood AND signer = :device"
+_OWN_RECORDS_SQL = f"author = :me AND +kind IN ({_KINDS_SQL}) AND understood AND signer = :device"
 
 
-class NotRepeated(Exception):
+class IneffectiveCopy(Exception):
     """A copy would have no effect. The transaction must end, or each try would leave further copies."""
 
 
-def future_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid | None]:
+def future_dated_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid | None]:
     """List the items with a record by this device that peers refuse at `now`. None stands for folders."""
     rows = db.execute(
-        f"SELECT item FROM record INDEXED BY record_author WHERE {_OWN} AND time > :latest"  # noqa: S608
+        f"SELECT item FROM record INDEXED BY record_author WHERE {_OWN_RECORDS_SQL} AND time > :latest"  # noqa: S608
         " GROUP BY item ORDER BY min(rowid)",
         {"me": env.keys.author, "device": env.keys.device, "latest": now + REFUSED_AHEAD_MS},
     )
     return [item for (item,) in rows]
 
 
-def replaced_rows(db: sqlite3.Connection, now: int) -> list[int]:
+def replaced_future_rows(db: sqlite3.Connection, now: int) -> list[int]:
     """List anybody's records from the future that their author has replaced. A fast clock let them in."""
     rows = db.execute(
         "SELECT DISTINCT record.rowid FROM author_total"  # noqa: S608
@@ -84,52 +84,52 @@ def replaced_rows(db: sqlite3.Connection, now: int) -> list[int]:
     return [rowid for (rowid,) in rows]
 
 
-def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[Record]:
+def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[Record]:
     """Replace an item's records from the future, in the order of their writing. Return those to send.
 
     Raises:
-        NotRepeated. RecordError, BadEncoding: a copy would be too large.
+        IneffectiveCopy. RecordError, BadEncoding: a copy would be too large.
     """
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN} ORDER BY rowid",  # noqa: S608
+        f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN_RECORDS_SQL} ORDER BY rowid",  # noqa: S608
         {"me": env.keys.author, "device": env.keys.device, "item": item},
     )
     writer, latest = CopyWriter(db, env), env.now() + REFUSED_AHEAD_MS
-    copies: dict[Cid, Cid] = {}
+    copy_ids: dict[Cid, Cid] = {}
     originals: list[StoredRecord] = []
-    for held in map(stored_from_row, rows.fetchall()):
-        old = held.record
-        if old.by == env.keys.device and (old.time > latest or _follows(old, copies)):
-            copies[old.id] = writer.write(_repeated(old, copies), held).id
+    for stored in map(stored_from_row, rows.fetchall()):
+        old = stored.record
+        if old.by == env.keys.device and (old.time > latest or _depends_on_copied(old, copy_ids)):
+            copy_ids[old.id] = writer.write(_build_copy(old, copy_ids), stored).id
             if old.time > latest:
-                originals.append(held)
-    for held in originals:
-        old = held.record
+                originals.append(stored)
+    for stored in originals:
+        old = stored.record
         if old.is_item:
             # A drop also keeps the item's id valid, and reaches a peer whose clock was wrong too.
-            about: dict[str, Value] = {"about": CidLink(copies[old.id])}
+            about: dict[str, Value] = {"about": CidLink(copy_ids[old.id])}
             drop = replace(old, kind=DROP, body=Unknown(), item=old.item_id, replaces=(old.id,), dated=None)
-            writer.write(replace(drop, extra=about), held)
+            writer.write(replace(drop, extra=about), stored)
         elif old.kind in ABOUT_KINDS and not old.replaces:
             # Its edits and the copies on other machines go too, or the remark would stand twice.
             retraction = replace(old, kind="retraction", body=Retraction(), item=old.id, dated=None, extra={})
-            writer.write(retraction, held)
+            writer.write(retraction, stored)
         elif get_record(db, old.id) is not None:
-            remove_records(db, [held.rowid])
+            remove_records(db, [stored.rowid])
             if isinstance(old.body, Retraction):
                 undo_retraction(db, old)
     return writer.written
 
 
-def _follows(record: Record, copied: Collection[Cid]) -> bool:
+def _depends_on_copied(record: Record, copied_ids: Collection[Cid]) -> bool:
     """Tell whether a record with a right date must be repeated too, or the copies would undo it."""
     if record.kind == PLACE:
-        return bool(copied)
+        return bool(copied_ids)
     if record.kind == HIDDEN:
-        return about_of(record) in copied
+        return about_of(record) in copied_ids
     if isinstance(record.body, Comment) and is_recognised_part(record):
-        return record.body.about in copied
-    return record.kind not in DELETING_KINDS and any(cid in copied for cid in record.replaces)
+        return record.body.about in copied_ids
+    return record.kind not in DELETING_KINDS and any(cid in copied_ids for cid in record.replaces)
 
 
 class CopyWriter:
@@ -139,7 +139,7 @@ class CopyWriter:
         self._db, self._env, self._time = db, env, env.now()
         self.written: list[Record] = []
 
-    def write(self, fields: Record, original: StoredRecord, time: int | None = None) -> Record:
+    def write(self, template: Record, original: StoredRecord, time: int | None = None) -> Record:
         """Sign and store a record with the given fields."""
         env, keys = self._env, self._env.keys
         self._time += 1
@@ -147,57 +147,60 @@ class CopyWriter:
             author=keys.author,
             key=keys.device_key,
             time=time or self._time,
-            kind=fields.kind,
-            body=fields.body,
-            audience=fields.audience,
-            expires=fields.expires,
-            dated=fields.dated,
-            item=fields.item,
-            replaces=fields.replaces,
-            extra=dict(fields.extra),
+            kind=template.kind,
+            body=template.body,
+            audience=template.audience,
+            expires=template.expires,
+            dated=template.dated,
+            item=template.item,
+            replaces=template.replaces,
+            extra=dict(template.extra),
         )
         sealed = [
             seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-            for epoch in self._epochs(original)
+            for epoch in self._sealing_keys(original)
         ]
-        wires, inner = ([record], None) if record.audience is None else (sealed, record)
-        for one in wires:
-            if ingest(self._db, one, now=env.now(), inner=inner).status is IngestStatus.ADDED:
-                self.written.append(one)
+        wire_records, inner = ([record], None) if record.audience is None else (sealed, record)
+        for wire_record in wire_records:
+            if ingest(self._db, wire_record, now=env.now(), inner=inner).status is IngestStatus.ADDED:
+                self.written.append(wire_record)
         if not self._db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (record.id,)).fetchone():
-            raise NotRepeated
+            raise IneffectiveCopy
         return record
 
-    def _epochs(self, original: StoredRecord) -> list[EpochKey]:
+    def _sealing_keys(self, original: StoredRecord) -> list[EpochKey]:
         tags = self._db.execute(
             "SELECT scope FROM record WHERE inner = ? AND kind = 'sealed'", (original.rowid,)
         )
         return [epoch.key for (tag,) in tags.fetchall() if (epoch := epoch_of(self._db, tag))]
 
 
-def _repeated(old: Record, copies: Mapping[Cid, Cid]) -> Record:
+def _build_copy(old: Record, copy_ids: Mapping[Cid, Cid]) -> Record:
     """Give a record's fields, in which the ids of copies stand for those of their originals."""
 
-    def mapped(ids: Sequence[Cid]) -> tuple[Cid, ...]:
-        return tuple(copies.get(one, one) for one in ids)
+    def map_ids(ids: Sequence[Cid]) -> tuple[Cid, ...]:
+        return tuple(copy_ids.get(cid, cid) for cid in ids)
 
-    def linked(value: Value) -> Value:
+    def map_links(value: Value) -> Value:
         if isinstance(value, list):
-            return list(map(linked, value))
-        return CidLink(copies.get(value.cid, value.cid)) if isinstance(value, CidLink) else value
+            return list(map(map_links, value))
+        return CidLink(copy_ids.get(value.cid, value.cid)) if isinstance(value, CidLink) else value
 
-    body, new = old.body, replace(old, extra={name: linked(one) for name, one in old.extra.items()})
+    body, new = (
+        old.body,
+        replace(old, extra={name: map_links(field_value) for name, field_value in old.extra.items()}),
+    )
     if isinstance(body, Item):
         if old.item is None and name_in(old.audience or "") is not None:
             body = replace(body, owner=old.author)
-        return replace(new, body=body, item=old.item_id, replaces=(*mapped(old.replaces), old.id)[:REPLACES])
+        return replace(new, body=body, item=old.item_id, replaces=(*map_ids(old.replaces), old.id)[:REPLACES])
     if old.kind == PLACE:
         return replace(new, replaces=(old.id,))
     if isinstance(body, Comment):
-        body = replace(body, base=mapped(body.base))
+        body = replace(body, base=map_ids(body.base))
     if isinstance(body, Comment | Rating | Tagging | Share):
-        body = replace(body, about=copies.get(body.about, body.about))
+        body = replace(body, about=copy_ids.get(body.about, body.about))
         # A remark whose first version is repeated gets a new id, and the old one is retracted.
-        if old.replaces and old.replaces[0] not in copies:
-            return replace(new, body=body, replaces=(*mapped(old.replaces), old.id)[:REPLACES])
-    return replace(new, body=body, replaces=mapped(old.replaces))
+        if old.replaces and old.replaces[0] not in copy_ids:
+            return replace(new, body=body, replaces=(*map_ids(old.replaces), old.id)[:REPLACES])
+    return replace(new, body=body, replaces=map_ids(old.replaces))

@@ -43,7 +43,7 @@ class Identity:
     ) -> None:
         self._env = env
         self._publisher = publisher
-        self._folder = keys_folder
+        self._keys_folder = keys_folder
         self._people = people
 
     async def identity(self) -> IdentityShape:
@@ -53,48 +53,48 @@ class Identity:
             device=self._env.keys.device.hex(),
             name=self._people.view.names.get(author, ""),
             fingerprint=fingerprint(author),
-            author_secret_on_disk=await self.secret_on_disk(),
+            author_secret_on_disk=await self.has_secret_on_disk(),
         )
 
-    async def awaits_name(self) -> bool:
+    async def needs_name(self) -> bool:
         """Tell whether the page has to ask for a name. A recovered home gets its name from friends."""
         if self._people.view.names.get(self._env.keys.author):
             return False
         return await self._env.store.read(STARTED_WITHOUT_NAME.get) is not None
 
-    async def secret_on_disk(self) -> bool:
-        return await asyncio.to_thread(read_author_seed, self._folder) is not None
+    async def has_secret_on_disk(self) -> bool:
+        return await asyncio.to_thread(read_author_seed, self._keys_folder) is not None
 
     async def rename(self, name: str) -> None:
         """Publish a profile with another name; nothing is written if the name is the same."""
         me = self._env.keys.author
-        held = await self._env.store.read(lambda db: current_record(db, me, "profile"))
-        known = held.record.body if held is not None else None
-        description = known.description if isinstance(known, Profile) else ""
-        if isinstance(known, Profile) and known.name == name:
+        stored_profile = await self._env.store.read(lambda db: current_record(db, me, "profile"))
+        profile = stored_profile.record.body if stored_profile is not None else None
+        description = profile.description if isinstance(profile, Profile) else ""
+        if isinstance(profile, Profile) and profile.name == name:
             return
-        replaces = () if held is None else (held.record.id,)
+        replaces = () if stored_profile is None else (stored_profile.record.id,)
         await self._publisher.write_public("profile", Profile(name, description), replaces=replaces)
 
     async def recovery_words(self) -> str:
-        seed = await asyncio.to_thread(read_author_seed, self._folder)
+        seed = await asyncio.to_thread(read_author_seed, self._keys_folder)
         if seed is None:
-            raise _removed()
+            raise _secret_removed_error()
         # A full disk must not withhold the words. It only leaves the reminder on.
         with suppress(OSError):
             await asyncio.to_thread(mark_words_shown, self._env.home)
         return recovery_words(seed)
 
-    async def words_unseen(self) -> bool:
-        return await asyncio.to_thread(are_words_unseen, self._env.home, self._folder)
+    async def are_recovery_words_unseen(self) -> bool:
+        return await asyncio.to_thread(are_words_unseen, self._env.home, self._keys_folder)
 
     async def remove_author_secret(self) -> None:
-        if not await self.secret_on_disk():
-            raise _removed()
-        await asyncio.to_thread(remove_author_secret, self._folder)
+        if not await self.has_secret_on_disk():
+            raise _secret_removed_error()
+        await asyncio.to_thread(remove_author_secret, self._keys_folder)
 
 
-def _removed() -> DomainError:
+def _secret_removed_error() -> DomainError:
     return DomainError(
         ErrorCode.CONFLICT,
         "the author's secret is no longer on this machine",

@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.control.status import NEWER_RELEASE, Alert
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.version import VERSION, release_numbers
-from pknd.social.circles.legacy.abilities import known_agents
+from pknd.social.circles.legacy.abilities import known_peer_versions
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.store.store import Store
@@ -21,33 +21,41 @@ class NewerReleases:
         self._store, self._config, self._people = store, config, people
 
     async def alerts(self) -> list[Alert]:
-        found, view = await self._found(), self._people.view
-        if not (releases := found.keys() - set(self._config.config.skip_releases or ())):
+        people_by_release, view = await self._read_releases(), self._people.view
+        if not (releases := people_by_release.keys() - set(self._config.config.skip_releases or ())):
             return []
         newest = max(releases, key=release_numbers)
-        if view.me in found[newest]:
+        if view.me in people_by_release[newest]:
             holder, advice = "another computer of yours", "install it here in the same way"
         else:
-            holder = min(view.name(person)[0] for person in found[newest])
+            holder = min(view.name(person)[0] for person in people_by_release[newest])
             advice = f"ask {holder} or your IT department where to get it, and install it over this one"
         # Without `next`, since an older release is no fault.
         return [Alert(NEWER_RELEASE, f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}")]
 
     async def dismiss(self) -> None:
         """Skip exactly the releases known now, so that a false high number hides no real one."""
-        if releases := sorted(await self._found(), key=release_numbers):
+        if releases := sorted(await self._read_releases(), key=release_numbers):
             await self._config.set("skip_releases", ", ".join(releases[-_MAX_SKIPPED_RELEASES:]))
 
-    async def _found(self) -> dict[str, set[AuthorId]]:
+    async def _read_releases(self) -> dict[str, set[AuthorId]]:
         view = self._people.view
         return await self._store.read(lambda db: _newer_releases(db, view))
 
 
 def _newer_releases(db: sqlite3.Connection, view: PeopleView) -> dict[str, set[AuthorId]]:
-    known, own = view.trusted.union({view.me}, *view.colleagues.values()), release_numbers(VERSION)
-    found: dict[str, set[AuthorId]] = {}
-    for person, agent in known_agents(db):
+    known_people, own_release = (
+        view.trusted.union({view.me}, *view.colleagues.values()),
+        release_numbers(VERSION),
+    )
+    people_by_release: dict[str, set[AuthorId]] = {}
+    for person, agent in known_peer_versions(db):
         program, _, release = agent.partition("/")
-        if person in known and program == "pkn" and own and release_numbers(release) > own:
-            found.setdefault(release, set()).add(person)
-    return found
+        if (
+            person in known_people
+            and program == "pkn"
+            and own_release
+            and release_numbers(release) > own_release
+        ):
+            people_by_release.setdefault(release, set()).add(person)
+    return people_by_release

@@ -9,14 +9,14 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import NAME_BYTES
 from pknd.base.errors import DomainError
-from pknd.social.trust.references import begins_a_key, looks_like_a_key
+from pknd.social.trust.references import is_known_key_prefix, looks_like_a_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.people import holder_of_petname, opinions, set_opinion
 
-_RESERVED = ("me", "self", "you")
+_RESERVED_NAMES = ("me", "self", "you")
 
 
-def checked_petname(petname: str | None) -> str | None:
+def validate_petname(petname: str | None) -> str | None:
     """The petname on one line, with single spaces.
 
     Raises:
@@ -27,7 +27,7 @@ def checked_petname(petname: str | None) -> str | None:
     name = " ".join(petname.split())
     if not name or not name.isprintable() or len(name.encode()) > NAME_BYTES:
         raise DomainError(ErrorCode.BAD_REQUEST, "a petname is one line of text", "choose a short name")
-    if name.lower() in _RESERVED:
+    if name.lower() in _RESERVED_NAMES:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means yourself", "choose another petname")
     if name.startswith(("did:", "z6Mk")) or looks_like_a_key(name):
         raise DomainError(
@@ -36,29 +36,29 @@ def checked_petname(petname: str | None) -> str | None:
     return name
 
 
-def free_names(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorId, str]:
+def available_petnames(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorId, str]:
     """The names that trusted people without a petname claim, where each means nobody else."""
-    found: dict[AuthorId, str] = {}
-    taken: set[str] = set()
+    petnames: dict[AuthorId, str] = {}
+    used_names: set[str] = set()
     for author in sorted(view.trusted):
         if view.petname(author) is not None:
             continue
         try:
-            name = checked_petname(view.names.get(author))
+            name = validate_petname(view.names.get(author))
         except DomainError:
             continue
-        if name is None or name.casefold() in taken or holder_of_petname(db, name) is not None:
+        if name is None or name.casefold() in used_names or holder_of_petname(db, name) is not None:
             continue
-        if not begins_a_key(db, name, view.me):
-            found[author] = name
-            taken.add(name.casefold())
-    return found
+        if not is_known_key_prefix(db, name, view.me):
+            petnames[author] = name
+            used_names.add(name.casefold())
+    return petnames
 
 
-def take_free_names(db: sqlite3.Connection, view: PeopleView, *, now: int) -> None:
+def assign_default_petnames(db: sqlite3.Connection, view: PeopleView, *, now: int) -> None:
     """Make those names petnames: they stay what they are when a person claims another one."""
-    held = opinions(db)
-    for author, name in free_names(db, view).items():
+    stored_opinions = opinions(db)
+    for author, name in available_petnames(db, view).items():
         # Another device may have changed the opinion since the view was read.
-        if held.get(author) == view.opinions[author]:
+        if stored_opinions.get(author) == view.opinions[author]:
             set_opinion(db, author, Trust.TRUSTED, name, now)

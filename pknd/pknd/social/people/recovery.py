@@ -16,7 +16,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import end_recovery, is_recovering
 from pknd.storage.store.social.recovery import mark_rollback_detected, recovery_progress, restore_state
 
-NEWER_MAY_COME_MS = 24 * 3_600_000
+NEWER_STATE_WAIT_MS = 24 * 3_600_000
 """Friends who were offline may hold a newer state than the one that came first. Only the author's secret
 opens it, so the secret stays for so long."""
 
@@ -26,55 +26,57 @@ class Recovery:
 
     def __init__(self, env: Environment, keys_folder: Path, people: People) -> None:
         self._env = env
-        self._folder = keys_folder
+        self._keys_folder = keys_folder
         self._people = people
         self._lock = asyncio.Lock()
 
     async def resume(self) -> None:
         """Put back a state that is in the store already, as after a repair."""
         await self._env.store.pause.load(self._env.now())
-        await self._return()
-        await self.end_when_due()
+        await self._restore_state()
+        await self.delete_secret_if_due()
 
-    async def arrived(self, records: Iterable[Record]) -> bool:
+    async def on_records_received(self, records: Iterable[Record]) -> bool:
         """Look for own recovery records in what a peer brought; return whether keys or trust came back."""
         keys = self._env.keys
-        own = [record for record in records if record.kind == KIND and record.author == keys.author]
-        if not own:
+        own_records = [record for record in records if record.kind == KIND and record.author == keys.author]
+        if not own_records:
             return False
         async with self._lock:
-            unknown = max((record.time for record in own if record.by == keys.device), default=None)
-            if unknown is not None:
-                await self._env.store.pause.on_unknown_own_record(unknown, now=self._env.now())
-                await self._env.store.write(lambda db: mark_rollback_detected(db, unknown))
-            changed = await self._return()
+            unknown_record_time = max(
+                (record.time for record in own_records if record.by == keys.device), default=None
+            )
+            if unknown_record_time is not None:
+                await self._env.store.pause.on_unknown_own_record(unknown_record_time, now=self._env.now())
+                await self._env.store.write(lambda db: mark_rollback_detected(db, unknown_record_time))
+            changed = await self._restore_state()
             if changed:
                 await self._people.refresh()
-                await self._people.admit_members()
+                await self._people.grant_current_key()
         return changed
 
-    async def end_when_due(self) -> None:
+    async def delete_secret_if_due(self) -> None:
         """Delete the author's secret from the disk a day after the last state came back."""
-        back = await self._env.store.read(recovery_progress)
+        progress = await self._env.store.read(recovery_progress)
         is_due = (
-            back is not None
-            and back.applied_state_time
-            and self._env.now() >= back.restored_at + NEWER_MAY_COME_MS
+            progress is not None
+            and progress.applied_state_time
+            and self._env.now() >= progress.restored_at + NEWER_STATE_WAIT_MS
         )
-        if is_due and is_recovering(self._folder):
-            await asyncio.to_thread(end_recovery, self._folder)
+        if is_due and is_recovering(self._keys_folder):
+            await asyncio.to_thread(end_recovery, self._keys_folder)
 
-    async def recovered(self) -> Recovered | None:
+    async def recent_recovery(self) -> Recovered | None:
         """Report a recovery of the last day, or one that is expected."""
-        back, now = await self._env.store.read(recovery_progress), self._env.now()
-        if back is None:
+        progress, now = await self._env.store.read(recovery_progress), self._env.now()
+        if progress is None:
             return None
-        if not back.applied_state_time:
-            return Recovered() if now < back.began + WAIT_FOR_FRIENDS_MS else None
-        until = back.restored_at + NEWER_MAY_COME_MS
-        return Recovered(back.applied_state_time, until) if now < until else None
+        if not progress.applied_state_time:
+            return Recovered() if now < progress.began + WAIT_FOR_FRIENDS_MS else None
+        until = progress.restored_at + NEWER_STATE_WAIT_MS
+        return Recovered(progress.applied_state_time, until) if now < until else None
 
-    async def _return(self) -> bool:
+    async def _restore_state(self) -> bool:
         env = self._env
         keys = [key for key in (env.keys.device_key, env.keys.author_key) if key is not None]
         changed = await env.store.write(lambda db: restore_state(db, env.keys.author, keys, now=env.now()))

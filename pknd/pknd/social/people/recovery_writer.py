@@ -32,14 +32,14 @@ from pknd.storage.store.social.recovery import (
     recovery_progress,
 )
 
-GATHER_S = 1.0
+DEBOUNCE_S = 1.0
 """Changes within this time become one record."""
-LONGEST_WAIT_S = 3600.0
-GROWTH = 1.3
+MAX_WAIT_S = 3600.0
+BACKOFF_FACTOR = 1.3
 """The wait grows by this with each record of the last day: ten friends are trusted within minutes, and a loop
 that trusts thousands writes some fifty records a day."""
 _MAX_BACKOFF_EXPONENT = 64
-WITHOUT_CHANGE = 1 / 8
+DECOY_PROBABILITY = 1 / 8
 """The chance that a publication brings a record though nothing has changed."""
 WAIT_FOR_FRIENDS_MS = 7 * 24 * 3_600_000
 """A home that began anew writes no state of its own for so long, unless friends have given the last one back:
@@ -53,70 +53,77 @@ class RecoveryWriter:
     def __init__(self, env: Environment, announce: Callable[[Sequence[Record]], None]) -> None:
         self._env = env
         self._announce = announce
-        self._woken = env.store.changes.wakeup(Topic.PEOPLE)
-        self._woken.set()
-        self._published: set[bytes] = set()
+        self._wakeup = env.store.changes.wakeup(Topic.PEOPLE)
+        self._wakeup.set()
+        self._published_scopes: set[bytes] = set()
         """Scopes of the records that were published since the last look."""
 
-    def published(self, records: Sequence[Record]) -> None:
+    def on_published(self, records: Sequence[Record]) -> None:
         """Note that records were published."""
-        self._published.update(map(scope_of, records))
-        self._woken.set()
+        self._published_scopes.update(map(scope_of, records))
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Write what is due, as long as the daemon runs."""
         while True:
-            await self._woken.wait(gather=GATHER_S)
-            published, self._published = self._published, set()
-            without_change = self._env.random() < WITHOUT_CHANGE and await self._is_for_others(published)
-            await self._keep(without_change=without_change)
+            await self._wakeup.wait(gather=DEBOUNCE_S)
+            scopes, self._published_scopes = self._published_scopes, set()
+            force = self._env.random() < DECOY_PROBABILITY and await self._has_shared_scope(scopes)
+            await self._write_if_due(force=force)
 
-    async def _keep(self, *, without_change: bool) -> None:
-        wait = await self._env.store.read(lambda db: self._wait(db, without_change))
-        if wait is None:
+    async def _write_if_due(self, *, force: bool) -> None:
+        delay_s = await self._env.store.read(lambda db: self._seconds_until_due(db, force))
+        if delay_s is None:
             return
-        if wait > 0:
-            await self._wait_unless_urgent(wait)
-        self._announce(await self._env.store.write(self._write))
+        if delay_s > 0:
+            await self._wait_unless_urgent(delay_s)
+        self._announce(await self._env.store.write(self._write_state))
 
     async def _wait_unless_urgent(self, seconds: float) -> None:
         """Wait, but stop when a key is new."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                while await self._env.store.read(lambda db: self._wait(db, False)) != 0:
-                    await self._woken.wait(gather=GATHER_S)
+                while await self._env.store.read(lambda db: self._seconds_until_due(db, False)) != 0:
+                    await self._wakeup.wait(gather=DEBOUNCE_S)
 
-    def _wait(self, db: sqlite3.Connection, without_change: bool) -> float | None:
+    def _seconds_until_due(self, db: sqlite3.Connection, force: bool) -> float | None:
         """Return the seconds until the state is due; None if it need not be written."""
         me, now = self._env.keys.author, self._env.now()
-        back = recovery_progress(db)
-        if back is not None and not back.applied_state_time and now < back.began + WAIT_FOR_FRIENDS_MS:
+        progress = recovery_progress(db)
+        if (
+            progress is not None
+            and not progress.applied_state_time
+            and now < progress.began + WAIT_FOR_FRIENDS_MS
+        ):
             return None
-        if is_written(db, me) and not without_change:
+        if is_state_backed_up(db, me) and not force:
             return None
-        digest, written = _digest(own_state(db, me)), OWN_STATE.get(db)
-        if written is None or written[:KEY_BYTES] != digest[:KEY_BYTES]:
+        digest, written_digest = _state_digest(own_state(db, me)), OWN_STATE.get(db)
+        if written_digest is None or written_digest[:KEY_BYTES] != digest[:KEY_BYTES]:
             # Without its key a sealed publication can never be read again.
             return 0.0
-        lately = db.execute(
+        recent_records = db.execute(
             "SELECT count(*) FROM record WHERE kind = ? AND author = ? AND time > ?",
             (KIND, me, now - _DAY_MS),
         ).fetchone()[0]
-        return float(min(GROWTH ** min(lately, _MAX_BACKOFF_EXPONENT), LONGEST_WAIT_S))
+        return float(min(BACKOFF_FACTOR ** min(recent_records, _MAX_BACKOFF_EXPONENT), MAX_WAIT_S))
 
-    def _write(self, db: sqlite3.Connection) -> list[Record]:
+    def _write_state(self, db: sqlite3.Connection) -> list[Record]:
         """Write the state, and retract earlier series that are no longer needed."""
         env, me = self._env, self._env.keys.author
         state = own_state(db, me)
-        series, old = plan_recovery_series(db, me)
+        series, old_series = plan_recovery_series(db, me)
         records = recovery_records(
             state,
             author=me,
             key=env.keys.device_key,
-            devices=[env.keys.device, *(one for one in devices_of(db, me) if one != env.keys.device)],
+            devices=[
+                env.keys.device,
+                *(device for device in devices_of(db, me) if device != env.keys.device),
+            ],
             time=env.now(),
             replaces=tuple(current_recovery_records(db, me)[:MAX_PARTS]),
-            seeds=self._seeds(),
+            seeds=self._random_seeds(),
             series=series or record_cid(env.random_bytes(KEY_BYTES)),
         )
         records += [
@@ -128,34 +135,34 @@ class RecoveryWriter:
                 body=Retraction(),
                 item=item,
             )
-            for item in old
+            for item in old_series
         ]
         for record in records:
             ingest(db, record, now=env.now())
-        OWN_STATE.put(db, _digest(state))
+        OWN_STATE.put(db, _state_digest(state))
         return records
 
-    def _seeds(self) -> Iterator[bytes]:
+    def _random_seeds(self) -> Iterator[bytes]:
         while True:
             yield self._env.random_bytes(KEY_BYTES)
 
-    async def _is_for_others(self, scopes: set[bytes]) -> bool:
+    async def _has_shared_scope(self, scopes: set[bytes]) -> bool:
         """Tell whether anything was published for others. Times of private notes stay private."""
 
-        def work(db: sqlite3.Connection) -> bool:
+        def check_scopes(db: sqlite3.Connection) -> bool:
             circles = [epoch.circle for tag in scopes if (epoch := epoch_of(db, tag)) is not None]
             return len(circles) < len(scopes) or any(circle != PRIVATE for circle in circles)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(check_scopes)
 
 
-def is_written(db: sqlite3.Connection, me: AuthorId) -> bool:
+def is_state_backed_up(db: sqlite3.Connection, me: AuthorId) -> bool:
     """Tell whether the last recovery records have the present state."""
-    return OWN_STATE.get(db) == _digest(own_state(db, me))
+    return OWN_STATE.get(db) == _state_digest(own_state(db, me))
 
 
-def _digest(state: SelfState) -> bytes:
+def _state_digest(state: SelfState) -> bytes:
     """Hash the keys, then the opinions."""
-    keys = encode([one.secret for one in state.epochs])
-    people = encode([[one.author, one.trust, one.petname or ""] for one in state.people])
+    keys = encode([epoch.secret for epoch in state.epochs])
+    people = encode([[person.author, person.trust, person.petname or ""] for person in state.people])
     return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, people))

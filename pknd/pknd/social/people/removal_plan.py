@@ -26,7 +26,7 @@ from pknd.storage.store.social.own_settings import stored_settings
 
 _SHOWN_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
 _MAX_SHOWN_RECORDS = 20
-_TITLE_CHARS = 200
+_MAX_TITLE_CHARS = 200
 
 
 @value_class
@@ -43,7 +43,7 @@ class Cutoff:
 
 
 @dataclass(slots=True)
-class Tally:
+class RecordTally:
     """The records of kinds that a user knows: their number, and those that arrived last."""
 
     count: int = 0
@@ -52,36 +52,38 @@ class Tally:
     def add(self, record: Record, received: int) -> None:
         if record.kind in _SHOWN_KINDS:
             self.count += 1
-            title = _title(record)[:_TITLE_CHARS]
+            title = _title(record)[:_MAX_TITLE_CHARS]
             self.last.appendleft(SignedRecord(cid_text(record.id), record.kind, title, record.time, received))
 
 
 @dataclass(slots=True)
 class RemovalPlan:
-    """`remaining`: the ids to list, without those of earlier removals. `late`: how many of the `deleted` are
-    dated before the loss. `without_content`: how many current items among the `kept` lack theirs here."""
+    """`valid_ids`: the ids to list, without those of earlier removals.
+
+    `late_arrivals`: how many of the `deleted` are
+    dated before the loss. `missing_contents`: how many current items among the `kept` lack theirs here."""
 
     cutoff: Cutoff
-    remaining: set[Cid] = field(default_factory=set)
-    void: set[Cid] = field(default_factory=set)
-    kept: Tally = field(default_factory=Tally)
-    deleted: Tally = field(default_factory=Tally)
-    late: int = 0
-    without_content: int = 0
+    valid_ids: set[Cid] = field(default_factory=set)
+    void_ids: set[Cid] = field(default_factory=set)
+    kept: RecordTally = field(default_factory=RecordTally)
+    deleted: RecordTally = field(default_factory=RecordTally)
+    late_arrivals: int = 0
+    missing_contents: int = 0
 
 
-def cutoff_of(request: RemoveDeviceRequest, *, added: int) -> Cutoff:
+def choose_cutoff(request: RemoveDeviceRequest, *, this_device_added: int) -> Cutoff:
     """A thief can date records back, but cannot make them arrive earlier. That helps only a machine which was
-    `added` before the loss."""
+    `this_device_added` before the loss."""
     since = request.since
-    by_arrival = since is not None and added < since and not request.by_date
+    by_arrival = since is not None and this_device_added < since and not request.by_date
     return Cutoff(since, since if by_arrival else request.as_of)
 
 
 def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
     """Sort the held records of a device into those that stay valid and those that do not."""
-    plan, listed = RemovalPlan(cutoff), ids_listed_as_valid(db, keys.author, device)
-    lacking = set(
+    plan, already_listed = RemovalPlan(cutoff), ids_listed_as_valid(db, keys.author, device)
+    incomplete_rows = set(
         db.execute(
             "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
         )
@@ -91,32 +93,32 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
         " FROM record WHERE author = ? AND signer = ? ORDER BY received, time",
         (keys.author, device),
     )
-    for rowid, seal in rows:
+    for rowid, sealed_id in rows:
         block, received = db.execute(
             "SELECT block, received FROM record WHERE rowid = ?", (rowid,)
         ).fetchone()
         record = decode_record(block)
-        if record.id in listed or seal in listed or cutoff.keeps(record.time, received):
+        if record.id in already_listed or sealed_id in already_listed or cutoff.keeps(record.time, received):
             plan.kept.add(record, received)
-            plan.without_content += (rowid,) in lacking
+            plan.missing_contents += (rowid,) in incomplete_rows
             # The sealed record stands for an item in it. A remark may be passed on without its seal.
-            if seal is None or not record.is_item:
-                plan.remaining.add(record.id)
+            if sealed_id is None or not record.is_item:
+                plan.valid_ids.add(record.id)
         else:
-            plan.void.add(record.id)
+            plan.void_ids.add(record.id)
             plan.deleted.add(record, received)
-            plan.late += (
+            plan.late_arrivals += (
                 record.kind in _SHOWN_KINDS and cutoff.time is not None and record.time <= cutoff.time
             )
     for cid, retraction, time, received in db.execute(
         "SELECT id, retraction, time, received FROM erased_record"
     ):
-        if retraction in plan.void and cutoff.keeps(time, received):
-            plan.remaining.add(cid)
+        if retraction in plan.void_ids and cutoff.keeps(time, received):
+            plan.valid_ids.add(cid)
     for setting, _, received in stored_settings(db).values():
         if setting.record.by == device and cutoff.keeps(setting.record.time, received or 0):
-            plan.remaining.add(setting.record.id)
-    plan.remaining -= listed
+            plan.valid_ids.add(setting.record.id)
+    plan.valid_ids -= already_listed
     return plan
 
 

@@ -11,17 +11,17 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.social.trust.member_names import ME, RESERVED
+from pknd.social.trust.member_names import RESERVED_NAMES, SELF_NAMES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
 AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
 _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _MIN_KEY_CHARS = 8
-_OWNER_CHARS = 14
+_OWNER_KEY_CHARS = 14
 _OTHER_OWNER = "(other)"
 """Marks a team that the user is not in, if no owner's name tells it from one of theirs."""
-_USE = "use trusted, public, private, a team or a person"
+_AUDIENCE_HINT = "use trusted, public, private, a team or a person"
 
 
 def _width(audience: str) -> int:
@@ -29,70 +29,71 @@ def _width(audience: str) -> int:
     return _WIDTHS.get(audience, 1)
 
 
-def widens(had: str, now: str, people: PeopleView | None = None) -> bool:
-    """Tell whether changing an audience from `had` to `now` can add readers. All such checks use this.
+def widens_audience(old: str, new: str, people: PeopleView | None = None) -> bool:
+    """Tell whether changing an audience from `old` to `new` can add readers. All such checks use this.
 
     Without `people`, the answer ignores who is in a circle. With it, a circle of trusted people is part
     of `trusted`, and a person is part of each audience that they belong to.
     """
-    if now in (had, PRIVATE) or had == PUBLIC:
+    if new in (old, PRIVATE) or old == PUBLIC:
         return False
-    if people is None or had == PRIVATE or now in AUDIENCES:
+    if people is None or old == PRIVATE or new in AUDIENCES:
         return True
-    is_part = had == TRUSTED or only_member(now) is not None
-    return not (is_part and people.readers(now) <= people.readers(had))
+    may_be_subset = old == TRUSTED or only_member(new) is not None
+    return not (may_be_subset and people.readers(new) <= people.readers(old))
 
 
-def at_most(audience: str, allowed: Collection[str]) -> str:
+def clamp_audience(audience: str, allowed: Collection[str]) -> str:
     """Return `audience` if one of the `allowed` audiences contains it, or else the widest allowed one."""
-    if all(widens(one, audience) for one in allowed):
+    if all(widens_audience(limit, audience) for limit in allowed):
         return max(sorted(allowed), key=_width, default=PRIVATE)
     return audience
 
 
 def check_widening(
-    people: PeopleView, what: str, had: str, now: str, *, confirmed: bool, or_else: str = ""
+    people: PeopleView, subject: str, old: str, new: str, *, confirmed: bool, advice: str = ""
 ) -> None:
     """Refuse an audience change that adds readers, unless the user has confirmed it.
 
     Raises:
-        DomainError: confirmation is needed. The message names `what`, and its hint begins with `or_else`.
+        DomainError: confirmation is needed. The message names `subject`, and its hint begins with `advice`.
     """
-    if not confirmed and widens(had, now, people):
+    if not confirmed and widens_audience(old, new, people):
         raise DomainError(
             ErrorCode.WIDENS,
-            f"{what} is for {readers_in_words(people, had)}, and would go to {readers_in_words(people, now)}",
-            Notice(or_else, NextStep(Step.CONFIRM_READERS)),
+            f"{subject} is for {describe_audience(people, old)}, and would go to "
+            f"{describe_audience(people, new)}",
+            Notice(advice, NextStep(Step.CONFIRM_READERS)),
         )
 
 
-def readers_in_words(view: PeopleView, audience: str) -> str:
+def describe_audience(view: PeopleView, audience: str) -> str:
     """Describe an audience for use in a message, such as "trusted people" or a circle's name."""
-    words = {PRIVATE: "you alone", TRUSTED: "trusted people", PUBLIC: "everybody"}
-    return words.get(audience) or audience_label(view, audience)
+    phrases = {PRIVATE: "you alone", TRUSTED: "trusted people", PUBLIC: "everybody"}
+    return phrases.get(audience) or audience_label(view, audience)
 
 
-def audience_of(asked: str | None, in_text: str | None, default: str) -> str:
+def choose_audience(requested: str | None, in_text: str | None, default: str) -> str:
     """Choose an item's audience from the request, the item's own text, and the default.
 
     The narrower of request and text wins. If they are different but equally wide, the item is private.
     Raises DomainError for an unknown audience.
     """
-    for name, code in ((asked, ErrorCode.BAD_REQUEST), (in_text, ErrorCode.NOT_CAPTURED)):
+    for name, code in ((requested, ErrorCode.BAD_REQUEST), (in_text, ErrorCode.NOT_CAPTURED)):
         if name is not None and not _is_audience(name):
-            raise DomainError(code, f"there is no audience {name!r}", _USE)
-    wished = asked or in_text or default
-    if in_text is None or in_text == wished or _width(in_text) > _width(wished):
-        return wished
-    return in_text if _width(in_text) < _width(wished) else PRIVATE
+            raise DomainError(code, f"there is no audience {name!r}", _AUDIENCE_HINT)
+    preferred = requested or in_text or default
+    if in_text is None or in_text == preferred or _width(in_text) > _width(preferred):
+        return preferred
+    return in_text if _width(in_text) < _width(preferred) else PRIVATE
 
 
 def _is_audience(name: str) -> bool:
     return name in AUDIENCES or name_in(name) is not None or only_member(name) is not None
 
 
-def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
-    """Resolve a typed name to an audience. With `members`, people's names in circles match too.
+def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -> str:
+    """Resolve a typed name to an audience. With `match_members`, people's names in circles match too.
 
     Raises:
         DomainError: no circle or person matches, or several do.
@@ -100,83 +101,87 @@ def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
     text = " ".join(typed.split())
     if text in AUDIENCES or text in view.circles:
         return text
-    if text.lower() in ME:
+    if text.lower() in SELF_NAMES:
         return PRIVATE
-    circles = circles_called(view.circles, view, text)
-    person = _person(view, text)
+    circles = match_circles(view.circles, view, text)
+    person = _match_person(view, text)
     if len(circles) + (person is not None) > 1:
-        ways = [circle_label(view, circle) for circle in circles]
+        labels = [circle_label(view, circle) for circle in circles]
         raise DomainError(
             ErrorCode.AMBIGUOUS,
             f"{text!r} is a team and a person"
             if person is not None
             else f"{len(circles)} teams match {text!r}",
-            "type " + " or ".join([*ways, *([] if person is None else ["the person's key"])]),
+            "type " + " or ".join([*labels, *([] if person is None else ["the person's key"])]),
             () if person is None else (Candidate(did_key(person), view.name(person)[0]),),
         )
     if circles:
         return circles[0].id
-    if person is None and members and not circles_called(view.offered, view, text):
+    if person is None and match_members and not match_circles(view.joinable_circles, view, text):
         person = find_member(view, text)
     if person is None:
-        left = circles_called(view.left, view, text)
-        way = NextStep(Step.LIST_CIRCLES) if left else _USE
+        left_circles = match_circles(view.left_circles, view, text)
+        hint = NextStep(Step.LIST_CIRCLES) if left_circles else _AUDIENCE_HINT
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"you are no longer in {left[0].name}" if left else f"there is no audience {text!r}",
-            "join that team first" if circles_called(view.offered, view, text) else way,
+            f"you are no longer in {left_circles[0].name}"
+            if left_circles
+            else f"there is no audience {text!r}",
+            "join that team first" if match_circles(view.joinable_circles, view, text) else hint,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
 
 
 def find_member(view: PeopleView, typed: str) -> AuthorId | None:
     """Find a person by their name in a circle. Raises DomainError if several have it."""
-    found = view.member_names.called(typed)
-    if len(found) > 1:
+    matches = view.member_names.find_people(typed)
+    if len(matches) > 1:
         raise DomainError(
             ErrorCode.AMBIGUOUS,
-            f"{len(found)} people in your teams are called {typed!r}",
+            f"{len(matches)} people in your teams are called {typed!r}",
             "type the person's key",
-            tuple(Candidate(did_key(one), view.name(one)[0]) for one in found),
+            tuple(Candidate(did_key(person), view.name(person)[0]) for person in matches),
         )
-    return found[0] if found else None
+    return matches[0] if matches else None
 
 
-def circles_called(
-    known: Mapping[str, AnyCircle], view: PeopleView, typed: str, *, members: bool = False
+def match_circles(
+    circles: Mapping[str, AnyCircle], view: PeopleView, typed: str, *, match_members: bool = False
 ) -> list[AnyCircle]:
     """List the circles that match `NAME` or `OWNER/NAME`. For a bare name, the user's own circle wins.
 
-    With `members`, `OWNER` may also be a person's name in a circle.
+    With `match_members`, `OWNER` may also be a person's name in a circle.
     """
     owner, _, name = typed.rpartition("/")
-    found = [circle for circle in known.values() if circle.name.casefold() == name.casefold()]
+    matches = [circle for circle in circles.values() if circle.name.casefold() == name.casefold()]
     if owner:
-        return [one for one in found if _owner_name(view, one).casefold() == owner.casefold()] or [
-            one
-            for one in found
-            if members
-            and _person(view, owner) is None
-            and list(view.member_names.called(owner)) == [one.owner]
+        return [circle for circle in matches if _owner_name(view, circle).casefold() == owner.casefold()] or [
+            circle
+            for circle in matches
+            if match_members
+            and _match_person(view, owner) is None
+            and list(view.member_names.find_people(owner)) == [circle.owner]
         ]
-    own = [circle for circle in found if circle.owner == view.me]
-    return own or found
+    own = [circle for circle in matches if circle.owner == view.me]
+    return own or matches
 
 
-def find_circle(view: PeopleView, typed: str, known: Mapping[str, AnyCircle] | None = None) -> AnyCircle:
-    """Find a circle by name among `known`, by default the circles that the user is in.
+def find_circle(view: PeopleView, typed: str, circles: Mapping[str, AnyCircle] | None = None) -> AnyCircle:
+    """Find a circle by name among `circles`, by default the circles that the user is in.
 
     Raises:
         DomainError: no circle matches, or several do.
     """
-    found = circles_called(view.circles if known is None else known, view, " ".join(typed.split()))
-    if len(found) == 1:
-        return found[0]
-    if found:
-        names = " or ".join(full_circle_name(view, one) for one in found)
-        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} teams match {typed!r}", f"type {names}")
-    left = [] if circles_called(view.circles, view, typed) else circles_called(view.left, view, typed)
-    message = f"you are no longer in {left[0].name}" if left else f"no team matches {typed!r}"
+    matches = match_circles(view.circles if circles is None else circles, view, " ".join(typed.split()))
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        names = " or ".join(full_circle_name(view, circle) for circle in matches)
+        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(matches)} teams match {typed!r}", f"type {names}")
+    left_circles = (
+        [] if match_circles(view.circles, view, typed) else match_circles(view.left_circles, view, typed)
+    )
+    message = f"you are no longer in {left_circles[0].name}" if left_circles else f"no team matches {typed!r}"
     raise DomainError(ErrorCode.NO_SUCH_CIRCLE, message, NextStep(Step.LIST_CIRCLES))
 
 
@@ -184,7 +189,7 @@ def audience_label(view: PeopleView, audience: str) -> str:
     """Return the name by which the user can type an audience."""
     if audience in AUDIENCES:
         return audience
-    circle = view.circles.get(audience) or view.offered.get(audience)
+    circle = view.circles.get(audience) or view.joinable_circles.get(audience)
     if circle is not None:
         return circle_label(view, circle)
     if (member := only_member(audience)) is not None:
@@ -196,13 +201,13 @@ def audience_label(view: PeopleView, audience: str) -> str:
     if name is None:
         return audience
     # Faces decide by the label, and would take the item of a person called "public" for a public one.
-    if name.casefold() not in RESERVED and not circles_called(view.circles, view, name):
+    if name.casefold() not in RESERVED_NAMES and not match_circles(view.circles, view, name):
         return name
     if member is not None:
         return audience
-    if (left := view.left.get(audience)) is not None:
-        full_name = full_circle_name(view, left)
-        if not circles_called(view.circles, view, full_name):
+    if (left_circle := view.left_circles.get(audience)) is not None:
+        full_name = full_circle_name(view, left_circle)
+        if not match_circles(view.circles, view, full_name):
             return full_name
     return f"{_OTHER_OWNER}/{name}"
 
@@ -218,12 +223,12 @@ def person_label(view: PeopleView, person: AuthorId) -> str:
 
 def circle_label(view: PeopleView, circle: AnyCircle) -> str:
     """Return a circle's name, or `OWNER/NAME` if the name alone is ambiguous."""
-    meant = circles_called({**view.circles, circle.id: circle}, view, circle.name)
+    matches = match_circles({**view.circles, circle.id: circle}, view, circle.name)
     if (
-        len(meant) == 1
-        and meant[0].id == circle.id
-        and circle.name.casefold() not in RESERVED
-        and _person(view, circle.name) is None
+        len(matches) == 1
+        and matches[0].id == circle.id
+        and circle.name.casefold() not in RESERVED_NAMES
+        and _match_person(view, circle.name) is None
     ):
         return circle.name
     return full_circle_name(view, circle)
@@ -238,20 +243,22 @@ def _owner_name(view: PeopleView, circle: AnyCircle) -> str:
     if circle.owner == view.me:
         return "me"
     # A claimed name may be anybody's.
-    return view.petname(circle.owner) or did_key(circle.owner).removeprefix("did:key:")[:_OWNER_CHARS]
+    return view.petname(circle.owner) or did_key(circle.owner).removeprefix("did:key:")[:_OWNER_KEY_CHARS]
 
 
-def _person(view: PeopleView, text: str) -> AuthorId | None:
+def _match_person(view: PeopleView, text: str) -> AuthorId | None:
     """Find a person by the name that the user gave them, or by their key or its prefix."""
     for author, opinion in view.opinions.items():
         if opinion.petname is not None and opinion.petname.casefold() == text.casefold():
             return author
-    start = text.removeprefix("did:key:")
-    if start == text and not text.startswith("z6Mk"):
+    key_prefix = text.removeprefix("did:key:")
+    if key_prefix == text and not text.startswith("z6Mk"):
         return None
     try:
-        return parse_did_key(f"did:key:{start}")
+        return parse_did_key(f"did:key:{key_prefix}")
     except BadId:
         known = {*view.opinions, *view.names, *view.distances}
-        found = [one for one in known if did_key(one).removeprefix("did:key:").startswith(start)]
-        return found[0] if len(found) == 1 and len(start) >= _MIN_KEY_CHARS else None
+        matches = [
+            person for person in known if did_key(person).removeprefix("did:key:").startswith(key_prefix)
+        ]
+        return matches[0] if len(matches) == 1 and len(key_prefix) >= _MIN_KEY_CHARS else None

@@ -18,25 +18,28 @@ from pknd.storage.store.social.people import author_of
 from pknd.storage.store.social.teams import known_circle, teams
 
 
-def earlier_keys(db: sqlite3.Connection, record: Record, *, but: bytes) -> list[EpochKey]:
+def earlier_keys(db: sqlite3.Connection, record: Record, *, except_tag: bytes) -> list[EpochKey]:
     """List the keys under which former readers got what `record` deletes, except the one with this tag."""
     if record.audience in (None, PRIVATE):
         return []
     epochs = (
-        epoch_of(db, tag) for tag in sorted(_scopes(db, record.item_id, record.audience).keys() - {but})
+        epoch_of(db, tag)
+        for tag in sorted(_key_first_uses(db, record.item_id, record.audience).keys() - {except_tag})
     )
-    return [one.key for one in epochs if one and (one.author == record.author or name_in(one.circle))]
+    return [
+        epoch.key for epoch in epochs if epoch and (epoch.author == record.author or name_in(epoch.circle))
+    ]
 
 
-def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[bytes, set[AuthorId]]:
+def key_holders(db: sqlite3.Connection, only_person: AuthorId | None = None) -> dict[bytes, set[AuthorId]]:
     """Map the tag of each circle key to everyone who was ever entitled to that key.
 
-    Pass `only` if just one person matters, which is faster.
+    Pass `only_person` if just one person matters, which is faster.
     """
-    known = rosters(db)
+    all_rosters = rosters(db)
     circles = rostered_circles(db)
     spans: dict[tuple[str, int, int], set[AuthorId]] = defaultdict(set)
-    for roster in known:
+    for roster in all_rosters:
         for person, first in {**roster.members, roster.owner: 0}.items():
             spans[roster.circle, max(first, roster.start), roster.number].add(person)
     holders: dict[bytes, set[AuthorId]] = defaultdict(set)
@@ -45,7 +48,7 @@ def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[by
             if first <= number <= last:
                 holders[tag] |= people
     for team in teams(db).values():
-        for person in team.people | team.former if only is None else [only]:
+        for person in team.people | team.former if only_person is None else [only_person]:
             for tag in team.ever_readable_by(person):
                 holders[tag].add(person)
     return holders
@@ -55,41 +58,45 @@ def former_readers(
     db: sqlite3.Connection, view: PeopleView, items: Collection[tuple[Cid, str | None]]
 ) -> dict[AuthorId, bool]:
     """Find the people who can no longer read these items. Map each to whether a retraction reaches them."""
-    sealed: dict[str, dict[bytes, int]] = defaultdict(dict)
+    tags_by_audience: dict[str, dict[bytes, int]] = defaultdict(dict)
     for item, audience in items:
         if audience is not None and audience != PRIVATE:
-            for tag, time in _scopes(db, item, audience).items():
-                sealed[audience][tag] = min(time, sealed[audience].get(tag, time))
-    found: set[AuthorId] = set()
-    cut_off = set(view.blocked)
-    for audience, scopes in sealed.items():
+            for tag, time in _key_first_uses(db, item, audience).items():
+                tags_by_audience[audience][tag] = min(time, tags_by_audience[audience].get(tag, time))
+    readers: set[AuthorId] = set()
+    unreachable = set(view.blocked)
+    for audience, first_uses in tags_by_audience.items():
         if audience == TRUSTED:
-            ever = _once_trusted(db, view.me, scopes, since=min(scopes.values()))
+            past_readers = _ever_trusted_people(db, view.me, first_uses, since=min(first_uses.values()))
         elif (member := only_member(audience)) is not None:
-            ever = {member}
+            past_readers = {member}
         else:
             holders = key_holders(db)
-            ever = {person for tag in scopes for person in holders[tag]}
+            past_readers = {person for tag in first_uses for person in holders[tag]}
             if audience not in view.circles and (circle := known_circle(db, audience)):
                 # Members take nothing of the circle from somebody who is out of it.
-                cut_off |= circle.people
-        found |= ever - (view.readers(audience) - view.blocked)
-    return {person: person not in cut_off for person in found - {view.me}}
+                unreachable |= circle.people
+        readers |= past_readers - (view.readers(audience) - view.blocked)
+    return {person: person not in unreachable for person in readers - {view.me}}
 
 
-def _once_trusted(
+def _ever_trusted_people(
     db: sqlite3.Connection, me: AuthorId, tags: Collection[bytes], *, since: int
 ) -> set[AuthorId]:
     """Find the people who got one of these keys for `trusted`, or a later one, from any own device."""
-    later = db.execute(
+    later_tags = db.execute(
         "SELECT tag FROM epoch WHERE author = ? AND circle = ? AND made >= ?", (me, TRUSTED, since)
     )
-    devices = {one for tag in {*tags, *(tag for (tag,) in later)} for one in granted_devices(db, tag)}
-    changed = {one for (one,) in db.execute("SELECT author FROM person WHERE since >= ?", (since,))}
-    return {one for device in devices if (one := author_of(db, device))} | changed & acquaintances(db, me)
+    devices = {
+        device for tag in {*tags, *(tag for (tag,) in later_tags)} for device in granted_devices(db, tag)
+    }
+    changed = {author for (author,) in db.execute("SELECT author FROM person WHERE since >= ?", (since,))}
+    return {author for device in devices if (author := author_of(db, device))} | changed & acquaintances(
+        db, me
+    )
 
 
-def _scopes(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[bytes, int]:
+def _key_first_uses(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[bytes, int]:
     """Find the tags of the keys that encrypt an item or remark, each with the time of its first use."""
     return dict(
         db.execute(

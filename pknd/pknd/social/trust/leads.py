@@ -20,33 +20,40 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
     for team in view.circles.values():
         members = view.members(team.id)
         readers = readers_of(team)
-        is_asked = view.asked_teams.get(team.id) and not followed_team(team)
-        if is_asked and len(members) <= MAX_PARTNER_TEAM_SIZE and view.me not in readers:
+        gets_queries = view.queried_teams.get(team.id) and not followed_team(team)
+        if gets_queries and len(members) <= MAX_PARTNER_TEAM_SIZE and view.me not in readers:
             people |= members - readers
     return frozenset(people - view.blocked - {view.me})
 
 
-def gives_leads(view: PeopleView, setting: bool | None) -> bool | None:
+def gives_leads(view: PeopleView, give_leads: bool | None) -> bool | None:
     """Tell whether the user names their friends. None means that they are yet to be asked."""
-    if setting is None and view.leads_by_default:
+    if give_leads is None and view.leads_by_default:
         return True
-    return setting
+    return give_leads
 
 
-def named_friends(db: sqlite3.Connection, view: PeopleView, setting: bool | None) -> tuple[AuthorId, ...]:
-    return people_with_public_items(db, view.trusted) if gives_leads(view, setting) else ()
+def friends_given_as_leads(
+    db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
+) -> tuple[AuthorId, ...]:
+    return people_with_public_items(db, view.trusted) if gives_leads(view, give_leads) else ()
 
 
-def with_leads(db: sqlite3.Connection, view: PeopleView, setting: bool | None, now: int) -> PeopleView:
-    """Add the partners and their leads to a view. `setting` is `give_leads`."""
-    people = partners_of(view)
-    valid = (listed for listed in lead_lists(db) if (listed.partner, listed.device) not in view.removed)
-    left_out = (leads_left_out_by_quota(db) - view.known) | view.blocked
+def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None, now: int) -> PeopleView:
+    """Add the partners and their leads to a view. `give_leads` is `give_leads`."""
+    partner_ids = partners_of(view)
+    valid_lists = (
+        lead_list
+        for lead_list in lead_lists(db)
+        if (lead_list.partner, lead_list.device) not in view.removed_devices
+    )
+    excluded = (leads_left_out_by_quota(db) - view.known_people) | view.blocked
     lists = {
-        partner: authors - left_out for partner, authors in current_lead_lists(valid, people, now).items()
+        partner: authors - excluded
+        for partner, authors in current_lead_lists(valid_lists, partner_ids, now).items()
     }
-    partners = Partners(people, named_friends(db, view, setting), lists)
-    return replace(view, partners=partners, leads=partners.leads(view.known))
+    partners = Partners(partner_ids, friends_given_as_leads(db, view, give_leads), lists)
+    return replace(view, partners=partners, leads=partners.leads(view.known_people))
 
 
 def lead_quota(view: PeopleView, max_disk: int) -> LeadQuota:

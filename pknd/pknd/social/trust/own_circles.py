@@ -26,19 +26,19 @@ PRIVATE = "private"
 PUBLIC = "public"
 
 
-def known_epoch(db: sqlite3.Connection, author: AuthorId, circle: str) -> EpochKey | None:
+def read_current_key(db: sqlite3.Connection, author: AuthorId, circle: str) -> EpochKey | None:
     """Read an audience's current key; None if it has none yet, or a reader was removed since."""
-    known = epochs_of(db, author, circle)
-    return known[0].key if known and known[0].current else None
+    epochs = epochs_of(db, author, circle)
+    return epochs[0].key if epochs and epochs[0].current else None
 
 
-def current_epoch(
+def ensure_current_key(
     db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
 ) -> tuple[EpochKey, list[Record]]:
     """Return an audience's current key, creating it if needed, and any grants written for it."""
-    known = known_epoch(db, env.keys.author, circle)
-    if known is not None:
-        return known, []
+    current_key = read_current_key(db, env.keys.author, circle)
+    if current_key is not None:
+        return current_key, []
     epoch = begin_epoch(db, env, circle)
     return epoch, write_grants(db, env, circle, members)
 
@@ -57,18 +57,20 @@ def write_grants(
 
     An audience that never had a key gets none. An outdated key is replaced first. Earlier keys are included.
     """
-    known = epochs_of(db, env.keys.author, circle)
-    if not known:
+    epochs = epochs_of(db, env.keys.author, circle)
+    if not epochs:
         return []
-    if not known[0].current:
+    if not epochs[0].current:
         begin_epoch(db, env, circle)
-        known = epochs_of(db, env.keys.author, circle)
+        epochs = epochs_of(db, env.keys.author, circle)
     if circle == TRUSTED:
         # The caller's list may be a moment older than the store.
-        members = set(members) & {author for author, one in opinions(db).items() if one.trust == TRUSTED}
-    earlier = [epoch.key for epoch in known[1:]]
+        members = set(members) & {
+            author for author, opinion in opinions(db).items() if opinion.trust == TRUSTED
+        }
+    earlier = [epoch.key for epoch in epochs[1:]]
     extra: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
-    return sign_grants(db, env, known[0].key, members, earlier=earlier, extra=extra)
+    return sign_grants(db, env, epochs[0].key, members, earlier=earlier, extra=extra)
 
 
 def sign_grants(
@@ -113,8 +115,10 @@ def sign_grants(
 
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
     """Read the devices that the key with this tag was last given to."""
-    data = GRANTED_DEVICES.of(tag).get(db) or b""
-    return frozenset(DeviceId(data[at : at + KEY_BYTES]) for at in range(0, len(data), KEY_BYTES))
+    packed_ids = GRANTED_DEVICES.of(tag).get(db) or b""
+    return frozenset(
+        DeviceId(packed_ids[offset : offset + KEY_BYTES]) for offset in range(0, len(packed_ids), KEY_BYTES)
+    )
 
 
 def member_devices(db: sqlite3.Connection, env: Environment, members: Collection[AuthorId]) -> list[DeviceId]:
@@ -122,6 +126,6 @@ def member_devices(db: sqlite3.Connection, env: Environment, members: Collection
     return sorted({device for author in {*members, env.keys.author} for device in devices_of(db, author)})
 
 
-def members_changed(db: sqlite3.Connection, env: Environment) -> None:
+def retire_trusted_key(db: sqlite3.Connection, env: Environment) -> None:
     """Retire the key for `trusted`, because a person lost the user's trust."""
     end_epoch(db, env.keys.author, TRUSTED)

@@ -19,14 +19,14 @@ from pknd.storage.store.social.people import (
     listed_authors,
 )
 
-_BEGINNING = "z6Mk"
+_KEY_PREFIX = "z6Mk"
 _MIN_KEY_CHARS = 8
-_ME = ("me", "self")
+_SELF_NAMES = ("me", "self")
 # What is typed of a key has 8 characters or more; somebody's name with a number at its end is none.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
 _DEVICE_KEY = re.compile(r"[0-9a-f]{12,64}")
 """At least what `pkn peers` shows of it. Somebody could make a key that matches fewer digits."""
-_SHORTEST_KEY = 55
+_MAX_KEY_PREFIX_CHARS = 55
 """Text up to this length is only a prefix of a key. A whole did:key has 56 or 57 characters."""
 
 
@@ -39,47 +39,49 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
     text = typed.strip()
     if (holder := holder_of_petname(db, text)) is not None:
         return holder
-    if text.lower() in _ME:
+    if text.lower() in _SELF_NAMES:
         return view.me
-    everybody = {did_key(author): author for author in {*known_authors(db), view.me}}
-    if text.startswith("did:key:") and len(text) > _SHORTEST_KEY:
+    people_by_key = {did_key(author): author for author in {*known_authors(db), view.me}}
+    if text.startswith("did:key:") and len(text) > _MAX_KEY_PREFIX_CHARS:
         # A whole key names its person even before anything of theirs is here.
         try:
             return parse_did_key(text)
         except BadId as error:
             raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is not a person's key: {error}") from error
-    start = text.removeprefix("did:key:").removeprefix(_BEGINNING)
-    if len(start) >= _MIN_KEY_CHARS:
-        found = [key for key in sorted(everybody) if _begins(key, start)]
+    prefix = text.removeprefix("did:key:").removeprefix(_KEY_PREFIX)
+    if len(prefix) >= _MIN_KEY_CHARS:
+        matching_keys = [key for key in sorted(people_by_key) if _key_starts_with(key, prefix)]
         if _DEVICE_KEY.fullmatch(text):
-            found = sorted({*found, *map(did_key, authors_by_device_prefix(db, text))})
-        if len(found) == 1:
-            return everybody[found[0]]
-        if found:
+            matching_keys = sorted({*matching_keys, *map(did_key, authors_by_device_prefix(db, text))})
+        if len(matching_keys) == 1:
+            return people_by_key[matching_keys[0]]
+        if matching_keys:
             raise DomainError(
                 ErrorCode.AMBIGUOUS,
-                f"{typed!r} matches {len(found)} people",
+                f"{typed!r} matches {len(matching_keys)} people",
                 "type more of it",
-                tuple(_candidate(view, everybody[key]) for key in found[:10]),
+                tuple(_candidate(view, people_by_key[key]) for key in matching_keys[:10]),
             )
     if (member := find_member(view, text)) is not None:
         return member
     # A partner's leads must not make the name of a person at hand ambiguous.
-    at_hand = {author: view.names[author] for author in listed_authors(db) & view.names.keys()}
-    if claimed := _claiming(at_hand, text) or _claiming(view.names, text):
-        key = short_key(claimed[0]) if len(claimed) == 1 else "KEY"
+    listed_names = {author: view.names[author] for author in listed_authors(db) & view.names.keys()}
+    if claimants := _match_claimed_name(listed_names, text) or _match_claimed_name(view.names, text):
+        key = short_key(claimants[0]) if len(claimants) == 1 else "KEY"
         raise DomainError(
             ErrorCode.NO_SUCH_PERSON,
             f"{typed!r} is only a name that somebody claims",
             Notice("use their key", NextStep(Step.NAME_PERSON, {"person": key})),
-            tuple(_candidate(view, author) for author in claimed[:10]),
+            tuple(_candidate(view, author) for author in claimants[:10]),
         )
-    if len(start) < _MIN_KEY_CHARS and (start != text or any(_begins(key, start) for key in everybody)):
+    if len(prefix) < _MIN_KEY_CHARS and (
+        prefix != text or any(_key_starts_with(key, prefix) for key in people_by_key)
+    ):
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
             f"{typed!r} is too short for a person's key",
             Notice(
-                f"type {_MIN_KEY_CHARS} or more characters after {_BEGINNING}", NextStep(Step.LIST_PEOPLE)
+                f"type {_MIN_KEY_CHARS} or more characters after {_KEY_PREFIX}", NextStep(Step.LIST_PEOPLE)
             ),
         )
     raise DomainError(
@@ -97,36 +99,38 @@ def find_author(
         return find_person(db, view, typed)
     except DomainError as error:
         names = {**names, **view.names}
-        start = typed.removeprefix("did:key:").removeprefix(_BEGINNING)
+        prefix = typed.removeprefix("did:key:").removeprefix(_KEY_PREFIX)
         by_key = [
-            author for author in names if len(start) >= _MIN_KEY_CHARS and _begins(did_key(author), start)
+            author
+            for author in names
+            if len(prefix) >= _MIN_KEY_CHARS and _key_starts_with(did_key(author), prefix)
         ]
-        found = by_key or _claiming(names, typed.strip(" “”").removesuffix(" (claimed)"))
-        if error.code is ErrorCode.AMBIGUOUS or not found:
+        matches = by_key or _match_claimed_name(names, typed.strip(" “”").removesuffix(" (claimed)"))
+        if error.code is ErrorCode.AMBIGUOUS or not matches:
             raise
-        if len(found) == 1:
-            return found[0]
-        candidates = tuple(Candidate(short_key(author), names[author]) for author in found[:10])
-        message = f"{len(found)} people call themselves {typed!r}"
+        if len(matches) == 1:
+            return matches[0]
+        candidates = tuple(Candidate(short_key(author), names[author]) for author in matches[:10])
+        message = f"{len(matches)} people call themselves {typed!r}"
         raise DomainError(ErrorCode.AMBIGUOUS, message, "type the person's key", candidates) from error
 
 
-def _claiming(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:
+def _match_claimed_name(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:
     # Tables show a claimed name behind a tilde, and people type first names.
-    wanted = typed.removeprefix("~").casefold()
-    whole = [author for author, name in names.items() if name.casefold() == wanted]
-    return whole or [author for author, name in names.items() if wanted in name.casefold().split()]
+    query = typed.removeprefix("~").casefold()
+    exact_matches = [author for author, name in names.items() if name.casefold() == query]
+    return exact_matches or [author for author, name in names.items() if query in name.casefold().split()]
 
 
-def begins_a_key(db: sqlite3.Connection, name: str, me: AuthorId) -> bool:
+def is_known_key_prefix(db: sqlite3.Connection, name: str, me: AuthorId) -> bool:
     """Tell whether a name is also a prefix of a known person's key."""
     return len(name) >= _MIN_KEY_CHARS and any(
-        _begins(did_key(author), name) for author in {*known_authors(db), me}
+        _key_starts_with(did_key(author), name) for author in {*known_authors(db), me}
     )
 
 
-def _begins(key: str, start: str) -> bool:
-    return key.startswith(f"did:key:{_BEGINNING}{start}")
+def _key_starts_with(key: str, prefix: str) -> bool:
+    return key.startswith(f"did:key:{_KEY_PREFIX}{prefix}")
 
 
 def looks_like_a_key(name: str) -> bool:
@@ -141,7 +145,7 @@ def looks_like_a_key(name: str) -> bool:
 
 def short_key(author: AuthorId) -> str:
     """Return the prefix of a person's key that tables show. It is long enough to type as a reference."""
-    return did_key(author).removeprefix("did:key:")[: len(_BEGINNING) + _MIN_KEY_CHARS]
+    return did_key(author).removeprefix("did:key:")[: len(_KEY_PREFIX) + _MIN_KEY_CHARS]
 
 
 def _candidate(view: PeopleView, author: AuthorId) -> Candidate:

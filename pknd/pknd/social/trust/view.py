@@ -23,7 +23,7 @@ from pkn_protocol.trust.graph import HORIZON, distances, introducers, weights
 from pkn_protocol.trust.leads import Partners
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import dataclass
-from pknd.social.trust.member_names import MemberNames, member_names
+from pknd.social.trust.member_names import MemberNames, index_member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.removed_devices import removed_devices
@@ -34,7 +34,7 @@ from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
-_TELLING_MS = 30 * 24 * 3_600_000
+_NEW_MEMBER_SEEK_MS = 30 * 24 * 3_600_000
 """Time for which an admin's machine seeks the people whom they picked for a section. Covers a holiday."""
 
 
@@ -49,39 +49,39 @@ class PeopleView:
     vouches: Mapping[AuthorId, frozenset[AuthorId]]
     quotas: Mapping[AuthorId, Quota]
     weights: Mapping[AuthorId, float]
-    doubted: frozenset[AuthorId] = frozenset()
+    doubted_authors: frozenset[AuthorId] = frozenset()
     """Authors whose summaries of their texts (sketches) are not trusted in searches."""
     introducers: Mapping[AuthorId, AuthorId] = field(default_factory=dict)
     """For each person who is not trusted directly, the trusted person who connects the user to them."""
     circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """The named circles that the user is in, by circle id."""
-    offered: Mapping[str, AnyCircle] = field(default_factory=dict)
+    joinable_circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """Circles that the user could join: those they left, or were added to by an untrusted person."""
-    removed: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
+    removed_devices: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
     """Devices that their owners have revoked."""
-    joined: frozenset[str] = frozenset()
+    joined_circle_ids: frozenset[str] = frozenset()
     """Ids of the circles that the user explicitly created or joined."""
-    chosen: Mapping[AuthorId, str] = field(default_factory=dict)
+    chosen_petnames: Mapping[AuthorId, str] = field(default_factory=dict)
     """The local names (petnames) that the user typed for people, as opposed to automatic ones."""
     member_names: MemberNames = field(default_factory=MemberNames)
-    former: frozenset[AuthorId] = frozenset()
+    former_contacts: frozenset[AuthorId] = frozenset()
     """People who were once trusted or in a circle with the user, and are not blocked. Their items stay."""
     teams: Mapping[str, Team] = field(default_factory=dict)
     """The circles that have a change log and so can have several admins, even if the user has left.
 
     Sections come last, so that peers hear of a team's changes before those of its sections.
     """
-    due: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
+    stale_members: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
     """The people who are out of a team and still listed by a section, for each section that has any."""
-    picked: frozenset[AuthorId] = frozenset()
+    new_section_members: frozenset[AuthorId] = frozenset()
     """The people whom the user lately added to a section. They cannot seek it before they hear of it."""
-    left: Mapping[str, AnyCircle] = field(default_factory=dict)
+    left_circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """The circles that the user took part in, and has left or was removed from."""
-    met_in: Mapping[AuthorId, tuple[str, ...]] = field(default_factory=dict)
+    past_shared_circles: Mapping[AuthorId, tuple[str, ...]] = field(default_factory=dict)
     """For each person who was in some of these with the user, their names."""
-    asked_teams: Mapping[str, bool] = field(default_factory=dict)
+    queried_teams: Mapping[str, bool] = field(default_factory=dict)
     """Whether the user's queries go to a team. A team is absent until the user has decided."""
-    introduced: frozenset[str] = frozenset()
+    introduction_teams: frozenset[str] = frozenset()
     """The teams that introductions have made."""
     claims: Mapping[AuthorId, Claims] = field(default_factory=dict)
     """The source of `names` and `vouches`, which the next view uses again."""
@@ -108,29 +108,33 @@ class PeopleView:
         petname = self.petname(author)
         if petname is not None:
             return petname, False
-        if author != self.me and author in self.member_names.shown:
-            return self.member_names.shown[author], False
+        if author != self.me and author in self.member_names.display_names:
+            return self.member_names.display_names[author], False
         claimed = self.names.get(author)
         if claimed is None:
             return did_key(author)[8:20], False
         return claimed, author != self.me
 
-    def called(self, peer: AuthorId) -> str:
+    def peer_label(self, peer: AuthorId) -> str:
         """Name the owner of a connected machine within a sentence. A claimed name stands in quotes."""
         name, is_claimed = self.name(peer)
         return "your other computer" if peer == self.me else f"“{name}”" if is_claimed else name
 
-    def listed(self, people: Iterable[AuthorId], separator: str = ", ") -> str:
+    def join_names(self, people: Iterable[AuthorId], separator: str = ", ") -> str:
         """Join the names of people in alphabetical order, for a message."""
-        return separator.join(sorted(self.name(one)[0] for one in people))
+        return separator.join(sorted(self.name(person)[0] for person in people))
 
     @cached_property
     def trusted(self) -> frozenset[AuthorId]:
-        return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.TRUSTED)
+        return frozenset(
+            author for author, opinion in self.opinions.items() if opinion.trust == Trust.TRUSTED
+        )
 
     @cached_property
     def blocked(self) -> frozenset[AuthorId]:
-        return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.BLOCKED)
+        return frozenset(
+            author for author, opinion in self.opinions.items() if opinion.trust == Trust.BLOCKED
+        )
 
     def readers(self, audience: str) -> frozenset[AuthorId]:
         """Return the other people who can read items for an audience. Not for `public`."""
@@ -142,36 +146,42 @@ class PeopleView:
         return frozenset() if member is None else frozenset({member}) - {self.me}
 
     def members(self, circle: str) -> frozenset[AuthorId]:
-        """Return a circle's members including the user, but not the `due`; empty if the user is not in it."""
+        """Return a circle's members including the user, but not the `stale_members`; empty if the user is
+        not in it.
+        """
         people = self.circles[circle].people if circle in self.circles else frozenset()
-        return people - self.due[circle] if circle in self.due else people
+        return people - self.stale_members[circle] if circle in self.stale_members else people
 
     def is_shut_out(self, circle: str, person: AuthorId) -> bool:
-        """Tell whether a section is closed between the user and another person, since one is `due`."""
-        return person != self.me and not self.due.get(circle, frozenset()).isdisjoint((person, self.me))
+        """Tell whether a section is closed between the user and another person, since one is
+        `stale_members`.
+        """
+        return person != self.me and not self.stale_members.get(circle, frozenset()).isdisjoint(
+            (person, self.me)
+        )
 
     def sections_of(self, team: str) -> list[AnyCircle]:
         """List the sections of a team that the user is in."""
-        return [one for one in self.circles.values() if followed_team(one) == team]
+        return [circle for circle in self.circles.values() if followed_team(circle) == team]
 
     @cached_property
     def shared_sections(self) -> Mapping[AuthorId, frozenset[str]]:
         """The sections that each other person shares with the user."""
-        found: dict[AuthorId, frozenset[str]] = {}
-        for audience in (one.id for one in self.circles.values() if followed_team(one)):
+        sections: dict[AuthorId, frozenset[str]] = {}
+        for audience in (circle.id for circle in self.circles.values() if followed_team(circle)):
             for person in self.colleagues[audience]:
-                found[person] = found.get(person, frozenset()) | {audience}
-        return found
+                sections[person] = sections.get(person, frozenset()) | {audience}
+        return sections
 
     def former_members(self, circle: str) -> frozenset[AuthorId]:
         return self.circles[circle].former if circle in self.circles else frozenset()
 
-    def removers(self, circle: str) -> frozenset[AuthorId]:
+    def all_time_admins(self, circle: str) -> frozenset[AuthorId]:
         """Return a circle's current and former admins."""
         return self.circles[circle].removers if circle in self.circles else frozenset()
 
     @cached_property
-    def writers(self) -> frozenset[AuthorId]:
+    def all_time_colleagues(self) -> frozenset[AuthorId]:
         """The current and former members of the user's circles, except the user and blocked people."""
         people = frozenset[AuthorId]().union(
             *map(self.members, self.circles), *map(self.former_members, self.circles)
@@ -180,37 +190,39 @@ class PeopleView:
 
     def distance(self, author: AuthorId, audience: str | None) -> int | None:
         """Return an author's distance in the trust graph. A colleague's is 1 in a circle, or to the user."""
-        if audience == self._addressed_to_me:
-            return self.steps.get(author)
+        if audience == self._own_audience:
+            return self.search_distances.get(author)
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
 
     @cached_property
-    def _addressed_to_me(self) -> str:
+    def _own_audience(self) -> str:
         return circle_of_one(self.me)
 
     @cached_property
     def colleagues(self) -> Colleagues:
-        left_out = self.blocked | {self.me}
-        return {audience: self.members(audience) - left_out for audience in self.circles}
+        excluded = self.blocked | {self.me}
+        return {audience: self.members(audience) - excluded for audience in self.circles}
 
     def circles_with(self, author: AuthorId | None) -> tuple[str, ...]:
         """List the names of the circles that the user shares with another person."""
         if author is None or self.trust(author) in (Trust.SELF, Trust.BLOCKED):
             return ()
-        return tuple(sorted(one.name for one in self.circles.values() if author in self.members(one.id)))
+        return tuple(
+            sorted(circle.name for circle in self.circles.values() if author in self.members(circle.id))
+        )
 
     def circles_left_by(self, author: AuthorId | None) -> tuple[str, ...]:
         """List the names of the user's circles that another person is no longer in."""
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.former))
 
     @cached_property
-    def pairs(self) -> Mapping[str, AuthorId | None]:
+    def teams_of_two(self) -> Mapping[str, AuthorId | None]:
         """Map each team that stands for a connection to the other person; None until that person joins.
 
         With a third member or a section, or after the other has left, it is an ordinary team.
         """
         pairs = {}
-        for team in self.introduced & self.circles.keys():
+        for team in self.introduction_teams & self.circles.keys():
             others = self.circles[team].people - {self.me}
             is_offer = not others and not self.circles[team].former
             if (is_offer or len(others) == 1) and not self.sections_of(team):
@@ -218,43 +230,43 @@ class PeopleView:
         return pairs
 
     @cached_property
-    def connected(self) -> frozenset[AuthorId]:
+    def team_of_two_people(self) -> frozenset[AuthorId]:
         """The people with whom the user shares a team of two."""
-        return frozenset(filter(None, self.pairs.values())) - self.blocked
+        return frozenset(filter(None, self.teams_of_two.values())) - self.blocked
 
     @cached_property
-    def companions(self) -> frozenset[AuthorId]:
+    def circle_only_people(self) -> frozenset[AuthorId]:
         """The people who share a circle with the user but are outside the user's trust network."""
         people = {person for circle in self.circles for person in self.members(circle)}
         return frozenset(people - self.distances.keys() - self.blocked)
 
     @cached_property
-    def steps(self) -> Mapping[AuthorId, int]:
+    def search_distances(self) -> Mapping[AuthorId, int]:
         """The distances that search goes by: a colleague is one step away."""
         return {**self.distances, **{person: 1 for people in self.colleagues.values() for person in people}}
 
     @cached_property
-    def asked_colleagues(self) -> frozenset[AuthorId]:
+    def queried_colleagues(self) -> frozenset[AuthorId]:
         """The colleagues who get the user's queries. Readers are often guests, and get none."""
         teams = (
             team
             for team in self.circles.values()
-            if self.asked_teams.get(team.id) and not followed_team(team)
+            if self.queried_teams.get(team.id) and not followed_team(team)
         )
         return frozenset[AuthorId]().union(*(self.members(team.id) - readers_of(team) for team in teams))
 
     @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
         """Everyone whose machines this daemon connects to, and whose records it stores."""
-        return self.near | self.companions
+        return self.trust_network | self.circle_only_people
 
     @cached_property
-    def known(self) -> frozenset[AuthorId]:
+    def known_people(self) -> frozenset[AuthorId]:
         """The neighbours, and everybody whom the user dealt with earlier."""
-        return self.neighbours | self.writers | self.former
+        return self.neighbours | self.all_time_colleagues | self.former_contacts
 
     @cached_property
-    def near(self) -> frozenset[AuthorId]:
+    def trust_network(self) -> frozenset[AuthorId]:
         """The user's trust network: the user, trusted people, and the people whom those vouch for."""
         return frozenset(self.distances)
 
@@ -270,59 +282,71 @@ def read_view(
     db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int, earlier: PeopleView | None = None
 ) -> PeopleView:
     """Build a `PeopleView` from the store. It keeps an `earlier` trust graph that still holds."""
-    held = opinions(db)
-    trusted = {author for author, opinion in held.items() if opinion.trust == Trust.TRUSTED}
-    blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
+    stored_opinions = opinions(db)
+    trusted = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.TRUSTED}
+    blocked = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.BLOCKED}
     claims = read_claims(db, earlier.claims if earlier else {}, now=now)
-    given = {author: claimed.vouched for author, claimed in claims.items() if claimed.vouched}
-    same = None
+    vouches = {author: claimed.vouched for author, claimed in claims.items() if claimed.vouched}
+    reusable = None
     if earlier and earlier.trusted == trusted and earlier.blocked == blocked and earlier.max_disk == max_disk:
-        counted = (author for author, distance in earlier.distances.items() if 0 < distance < HORIZON)
-        same = (
-            earlier if all(given.get(author) == earlier.vouches.get(author) for author in counted) else None
+        vouchers = (author for author, distance in earlier.distances.items() if 0 < distance < HORIZON)
+        reusable = (
+            earlier
+            if all(vouches.get(author) == earlier.vouches.get(author) for author in vouchers)
+            else None
         )
-    near = same.distances if same else distances(me, trusted, blocked, given)
-    known = known_circles(db)
-    due = _due(known)
-    mine, offered = _circles(
-        db, me, {name: one for name, one in known.items() if me not in due.get(name, ())}
+    trust_distances = reusable.distances if reusable else distances(me, trusted, blocked, vouches)
+    all_circles = known_circles(db)
+    stale_members = _find_stale_members(all_circles)
+    own_circles, joinable = _own_and_joinable_circles(
+        db,
+        me,
+        {name: circle for name, circle in all_circles.items() if me not in stale_members.get(name, ())},
     )
-    left = {name: known[name] for name in recorded_circles(db, me) if name in known and name not in mine}
+    left_circles = {
+        name: all_circles[name]
+        for name in recorded_circles(db, me)
+        if name in all_circles and name not in own_circles
+    }
     return PeopleView(
         me=me,
-        opinions=held,
+        opinions=stored_opinions,
         claims=claims,
         max_disk=max_disk,
         names={author: claimed.name for author, claimed in claims.items() if claimed.name is not None},
-        distances=near,
-        vouches=given,
-        quotas=same.quotas if same else author_quotas(me, trusted, blocked, given, max_disk=max_disk),
-        weights=same.weights if same else weights(me, trusted, blocked, given),
-        doubted=all_doubted_authors(db),
-        introducers=same.introducers if same else introducers(near, given),
-        circles=mine,
-        offered=offered,
-        teams=dict(sorted(teams(db).items(), key=lambda one: one[1].followed_team_id is not None)),
-        due=due,
-        left=left,
-        asked_teams=SENDS_QUERIES_TO_TEAM.members(db),
+        distances=trust_distances,
+        vouches=vouches,
+        quotas=reusable.quotas
+        if reusable
+        else author_quotas(me, trusted, blocked, vouches, max_disk=max_disk),
+        weights=reusable.weights if reusable else weights(me, trusted, blocked, vouches),
+        doubted_authors=all_doubted_authors(db),
+        introducers=reusable.introducers if reusable else introducers(trust_distances, vouches),
+        circles=own_circles,
+        joinable_circles=joinable,
+        teams=dict(sorted(teams(db).items(), key=lambda pair: pair[1].followed_team_id is not None)),
+        stale_members=stale_members,
+        left_circles=left_circles,
+        queried_teams=SENDS_QUERIES_TO_TEAM.members(db),
         leads_by_default=LEADS_BY_DEFAULT.exists(db),
-        introduced=frozenset(TEAM_OF_TWO.members(db)),
-        met_in=_met_in(db, me, left.values()),
-        picked=frozenset[AuthorId]().union(
-            *(people_added_since(one, me, now - _TELLING_MS) for one in mine.values())
+        introduction_teams=frozenset(TEAM_OF_TWO.members(db)),
+        past_shared_circles=_past_shared_circles(db, me, left_circles.values()),
+        new_section_members=frozenset[AuthorId]().union(
+            *(people_added_since(circle, me, now - _NEW_MEMBER_SEEK_MS) for circle in own_circles.values())
         ),
-        removed=removed_devices(db),
-        joined=frozenset(circle for circle, is_in in circle_choices(db).items() if is_in),
-        chosen=chosen_petnames(db),
-        member_names=member_names(mine.values(), [one.petname for one in held.values() if one.petname]),
-        former=frozenset(acquaintances(db, me)).difference(
-            trusted, blocked, *(one.people for one in mine.values())
+        removed_devices=removed_devices(db),
+        joined_circle_ids=frozenset(circle for circle, is_in in circle_choices(db).items() if is_in),
+        chosen_petnames=chosen_petnames(db),
+        member_names=index_member_names(
+            own_circles.values(), [opinion.petname for opinion in stored_opinions.values() if opinion.petname]
+        ),
+        former_contacts=frozenset(acquaintances(db, me)).difference(
+            trusted, blocked, *(circle.people for circle in own_circles.values())
         ),
     )
 
 
-def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
+def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     """Tell whether the user takes part in a circle: they joined it, or trust the admin who added them.
 
     A member of a team also takes part in the sections that its admins pick them for.
@@ -333,10 +357,10 @@ def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     if team is None or circle.id in circle_choices(db):
         return False
     # The user stays when the admin who picked them leaves.
-    is_picked = (
+    is_added_by_admin = (
         is_added_by_team_admin(circle, team, me) and me in team.people and _has_consented(db, me, team)
     )
-    return is_picked or recorded_circles(db, me).get(circle.id, False)
+    return is_added_by_admin or recorded_circles(db, me).get(circle.id, False)
 
 
 def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
@@ -346,40 +370,42 @@ def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
     # The end of trust in one admin, who may have left, does not take the user out of the others' circle.
     if circle.admins - sponsors and recorded_circles(db, me).get(circle.id):
         return True
-    trusted = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
-    return me in sponsors or any(db.execute(trusted, (one, TRUSTED)).fetchone() for one in sponsors)
+    trust_query = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
+    return me in sponsors or any(
+        db.execute(trust_query, (sponsor, TRUSTED)).fetchone() for sponsor in sponsors
+    )
 
 
-def _met_in(
-    db: sqlite3.Connection, me: AuthorId, left: Iterable[AnyCircle]
+def _past_shared_circles(
+    db: sqlite3.Connection, me: AuthorId, left_circles: Iterable[AnyCircle]
 ) -> dict[AuthorId, tuple[str, ...]]:
-    found: dict[AuthorId, tuple[str, ...]] = {}
-    for circle in left:
+    circle_names: dict[AuthorId, tuple[str, ...]] = {}
+    for circle in left_circles:
         # A removed member may get a list that names nobody.
         for person in (recorded_members(db, circle.id) | circle.former) - {me}:
-            found[person] = (*found.get(person, ()), circle.name)
-    return found
+            circle_names[person] = (*circle_names.get(person, ()), circle.name)
+    return circle_names
 
 
-def _due(known: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
+def _find_stale_members(circles: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
     return {
         name: people
-        for name, one in known.items()
-        if (people := people_due_for_removal(one, known.get(followed_team(one) or "")))
+        for name, circle in circles.items()
+        if (people := people_due_for_removal(circle, circles.get(followed_team(circle) or "")))
     }
 
 
-def _circles(
-    db: sqlite3.Connection, me: AuthorId, known: Mapping[str, AnyCircle]
+def _own_and_joinable_circles(
+    db: sqlite3.Connection, me: AuthorId, all_circles: Mapping[str, AnyCircle]
 ) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
     """Read the circles that the user is in, and those that the user could join."""
-    mine: dict[str, AnyCircle] = {}
-    offered: dict[str, AnyCircle] = {}
+    own_circles: dict[str, AnyCircle] = {}
+    joinable: dict[str, AnyCircle] = {}
     choices = circle_choices(db)
-    for name, circle in known.items():
+    for name, circle in all_circles.items():
         if me in circle.people:
-            (mine if is_in(db, me, circle) else offered)[name] = circle
+            (own_circles if is_participant(db, me, circle) else joinable)[name] = circle
         elif choices.get(name) is False:
             # The user has left. An admin may add them again.
-            offered[name] = circle
-    return mine, offered
+            joinable[name] = circle
+    return own_circles, joinable

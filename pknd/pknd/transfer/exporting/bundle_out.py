@@ -99,7 +99,7 @@ class BundleExport:
                 ErrorCode.BAD_REQUEST, f'a bundle cannot be for "{to}"', "use trusted or public"
             )
         # A device may be known only from a bundle, and have no key yet.
-        await self._people.admit_members(TRUSTED)
+        await self._people.grant_current_key(TRUSTED)
         found = await self._env.store.read(lambda db: epochs_of(db, self._env.keys.author, TRUSTED))
         return [one.key.tag for one in found]
 

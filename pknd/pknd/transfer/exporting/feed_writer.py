@@ -23,7 +23,7 @@ from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.saved_files import record_saved_file
 from pknd.library.items import Items
 from pknd.library.versions.incomplete_text import incomplete_item_warning
-from pknd.social.trust.audiences import audience_label, find_audience, widens
+from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -42,7 +42,7 @@ Address = Callable[[ItemDetail], str]
 
 def may_have(choice: FeedChoice, audience: str) -> bool:
     """Tell whether an item for some people may be in a feed."""
-    return not widens(audience, choice.audience)
+    return not widens_audience(audience, choice.audience)
 
 
 def _fits(choice: FeedChoice, item: ItemSummary) -> bool:

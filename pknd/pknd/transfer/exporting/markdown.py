@@ -32,7 +32,7 @@ from pknd.library.links.tables import targets_in
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.remarks.views import describe_comments, summarise_ratings
 from pknd.library.versions.item_text import ItemText, merged_text
-from pknd.social.trust.audiences import audience_label, widens
+from pknd.social.trust.audiences import audience_label, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -249,7 +249,9 @@ def _may_name(db: sqlite3.Connection, held: StoredRecord, text: str, target: Cid
     if cid_text(target) not in text:
         return True
     readers = held.record.audience or PUBLIC
-    return not any(widens(one.record.audience or PUBLIC, readers) for one in stored_versions(db, target))
+    return not any(
+        widens_audience(one.record.audience or PUBLIC, readers) for one in stored_versions(db, target)
+    )
 
 
 def _fields(one: Exported, held: StoredRecord, item: Item, view: PeopleView) -> NotedFields:

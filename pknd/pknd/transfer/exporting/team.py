@@ -24,7 +24,7 @@ from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.versions.item_text import merged_text
-from pknd.social.trust.audiences import circles_called, find_circle
+from pknd.social.trust.audiences import find_circle, match_circles
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -152,7 +152,7 @@ def _named(request: ExportRequest, view: PeopleView) -> tuple[AnyCircle, list[An
     team = find_circle(view, request.circle)
     own = {section.id: section for section in view.sections_of(team.id)}
     for name in request.sections:
-        if not circles_called(own, view, name):
+        if not match_circles(own, view, name):
             problem = f'you are in no section "{name}" of {team.name}'
             raise DomainError(ErrorCode.NO_SUCH_CIRCLE, problem, NextStep(Step.LIST_CIRCLES))
     named = {find_circle(view, name, own).id for name in request.sections}

@@ -21,7 +21,7 @@ from pknd.library.contents.fingerprints import phrases
 from pknd.library.links.targets import aliases_of
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.files import find_source, snapshot_file
-from pknd.social.trust.audiences import AUDIENCES, widens
+from pknd.social.trust.audiences import AUDIENCES, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
@@ -195,7 +195,7 @@ def _is_like_any(now: set[str], notes: Iterable[set[str]]) -> bool:
 
 def _is_wider(audience: str, usual: str) -> bool:
     # A note of a circle must be recognised: as a new file it would go to the folder's readers.
-    return widens(usual, audience) and (usual == PRIVATE or audience in AUDIENCES)
+    return widens_audience(usual, audience) and (usual == PRIVATE or audience in AUDIENCES)
 
 
 def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:

@@ -31,7 +31,7 @@ from pknd.base.tasks import kept_up
 from pknd.formats.capture.files.folder import mailbox_refusal
 from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.canonical_paths import canonical_path
-from pknd.social.trust.audiences import audience_label, find_audience, widens
+from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -66,12 +66,15 @@ class Folders:
         """Follow all folders until cancelled."""
         for folder in await self._env.store.read(followed_folders):
             self._begin(Follower(self._env, self._importer, folder))
-        changed, waiting = self._env.store.changes.wakeup(Topic.PEOPLE), set(self._importer.people.due)
+        changed, waiting = (
+            self._env.store.changes.wakeup(Topic.PEOPLE),
+            set(self._importer.people.stale_members),
+        )
         try:
             while True:
                 await changed.wait()
                 # A section takes no files while it waits for a removal.
-                before, waiting = waiting, set(self._importer.people.due)
+                before, waiting = waiting, set(self._importer.people.stale_members)
                 for follower in self._followers.values() if before - waiting else ():
                     follower.retry_failed()
         finally:
@@ -219,7 +222,9 @@ class Folders:
             audience=before.audience
             if request.audience is None
             else find_audience(self._importer.people, request.audience),
-            default_audience=before.default_audience if widens(before.default_audience, default) else default,
+            default_audience=before.default_audience
+            if widens_audience(before.default_audience, default)
+            else default,
             quiet_seconds=before.quiet_seconds if request.rest_s is None else request.rest_s,
             as_pages=before.as_pages if request.pages is None else request.pages,
             is_mount=await in_own_thread(lambda: os.path.ismount(path)),

@@ -11,7 +11,7 @@ from functools import cache
 from pkn_protocol.control.work import ImportAccount
 from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link
 from pknd.library.sources.planning import FilePlan
-from pknd.social.trust.audiences import widens
+from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import current_version
@@ -42,11 +42,11 @@ def account_of(
                 is_alive = titles(plan.audience).find(href) is not None
             if isinstance(target, int) and target in scan.files:
                 other = plans.get(target)
-                is_alive = other is not None and not widens(other.audience, plan.audience, people)
+                is_alive = other is not None and not widens_audience(other.audience, plan.audience, people)
             elif target is not None:
                 item = scan.items.get(target) if isinstance(target, int) else target
                 if item is not None and (held := current_version(db, item)) is not None:
-                    is_alive = not widens(held.record.audience or PUBLIC, plan.audience, people)
+                    is_alive = not widens_audience(held.record.audience or PUBLIC, plan.audience, people)
             counts[_PICTURE.search(href) is not None, is_alive] += 1
     return ImportAccount(
         pages,

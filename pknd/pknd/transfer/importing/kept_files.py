@@ -10,7 +10,7 @@ from pathlib import Path
 from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.reading import shown
-from pknd.social.trust.audiences import widens
+from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.kept_back import (
     Extent,
@@ -163,7 +163,7 @@ class KeptFiles:
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
         if row.reason in _OF_ITEMS and (file.readers.embedding_audiences or is_widened):
             return False
-        return widens(row.audience, audience, self._scan.people)
+        return widens_audience(row.audience, audience, self._scan.people)
 
     def _is_out(self, db: sqlite3.Connection, file: ScannedFile, audience: str) -> bool:
         """Tell whether the file's readers have its content already."""
@@ -172,7 +172,7 @@ class KeptFiles:
         content = b"" if file.is_blank else file.file.content
         twins = sources_with_content(db, content) if content else []
         audiences = (audience_of_source(db, twin) or PRIVATE for twin in twins)
-        return any(not widens(has, audience, self._scan.people) for has in audiences)
+        return any(not widens_audience(has, audience, self._scan.people) for has in audiences)
 
     def _has_yes(self, file: ScannedFile, match: _Match, causes: Sequence[KeptBackFile]) -> bool:
         path = file.file.path
@@ -210,7 +210,7 @@ class KeptFiles:
         path = file.file.path
         audience = file.readers.decide(file.before)[0]
         usual = scan.default if path in scan.typed else scan.asked or scan.default
-        if file.is_retracted or file.is_doubted or not widens(audience, usual, scan.people):
+        if file.is_retracted or file.is_doubted or not widens_audience(audience, usual, scan.people):
             return
         if scan.is_on_disk(file) and (marks := self._marks.get(number) or marks_of(path)) is not None:
             self._rows.append(marks.kept(Reason.NARROWER, audience))

@@ -23,7 +23,7 @@ from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import load_versions
-from pknd.social.trust.audiences import audience_label, widens
+from pknd.social.trust.audiences import audience_label, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import has_head
@@ -88,8 +88,8 @@ def left_for(left: LeftItem, people: PeopleView, *, moves: bool = False) -> Left
         left,
         audience=audience_label(people, left.audience),
         now=audience_label(people, left.now),
-        widened=widens(left.audience, now, people),
-        too_wide=not moves and widens(now, left.audience, people),
+        widened=widens_audience(left.audience, now, people),
+        too_wide=not moves and widens_audience(now, left.audience, people),
         moves=moves,
     )
 
@@ -134,7 +134,7 @@ def _left_before(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iter
 
 
 def _is_too_wide(db: sqlite3.Connection, item: Cid, was: str, now: str, people: PeopleView) -> bool:
-    return widens(now, was, people) if has_head(db, item) else loses_readers(was, now, people)
+    return widens_audience(now, was, people) if has_head(db, item) else loses_readers(was, now, people)
 
 
 def still_shared(

@@ -27,7 +27,7 @@ from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.library.sources.planning import FilePlan
-from pknd.social.trust.audiences import widens
+from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ItemFilter
@@ -180,7 +180,11 @@ class Placer:
             known = self._known(path)
             if path in self._named and (known is None or is_restated) and not before:
                 return path
-            if known is not None and not self._into and not widens(known.audience, audience, self._people):
+            if (
+                known is not None
+                and not self._into
+                and not widens_audience(known.audience, audience, self._people)
+            ):
                 return path
         return None
 
@@ -231,7 +235,7 @@ class Placer:
         found = Counter(
             _above(self._path_now(plan.source.item), folder.relative_to(root).parts)
             for (folder, audience), group in groups.items()
-            if not any(widens(audience, other, self._people) for other in audiences)
+            if not any(widens_audience(audience, other, self._people) for other in audiences)
             for plan in group.values()
             if plan.source is not None and plan.current_id is not None
         )

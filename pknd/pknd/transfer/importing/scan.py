@@ -48,7 +48,7 @@ from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.existing_items import ExistingItemMatcher
 from pknd.library.sources.files import digest_of_file, find_moved_source, find_source, snapshot_file
 from pknd.library.sources.planning import AudienceRules
-from pknd.social.trust.audiences import audience_of, widens
+from pknd.social.trust.audiences import choose_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -242,7 +242,7 @@ class ImportScan:
             number = numbers[path] if path in numbers else self.names.add(str(path))
             try:
                 parsed = self._capture(path)
-                audience_of(None, parsed.audience, self.default)
+                choose_audience(None, parsed.audience, self.default)
                 place = self.converted.place(path)
                 file = snapshot_file(place, parsed, aliases_of(parsed))
                 hrefs = hrefs_of(parsed)
@@ -349,7 +349,7 @@ class ImportScan:
             source is not None
             and path not in self.typed
             and is_withdrawn(db, source.item)
-            and widens(audience_of_source(db, source) or PRIVATE, self.asked or PRIVATE, self.people)
+            and widens_audience(audience_of_source(db, source) or PRIVATE, self.asked or PRIVATE, self.people)
         )
         readers = AudienceRules(
             self.default,

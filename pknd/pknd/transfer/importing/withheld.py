@@ -9,7 +9,7 @@ from pkn_protocol.control.work import FailedFile, FileNote
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.planning import FilePlan
-from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
+from pknd.social.trust.audiences import audience_label, check_widening, describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile
@@ -26,16 +26,16 @@ def withheld_files(scan: ImportScan, people: PeopleView, *, refuses: bool) -> li
         if one.before is None or one.is_kept_back:
             continue
         if one.is_shared_archive:
-            text = f"it is still for {readers_in_words(people, one.before)}, but {one.readers.reason}"
+            text = f"it is still for {describe_audience(people, one.before)}, but {one.readers.reason}"
             advice = "delete it in pkn, or publish the file by itself to keep it shared"
             notes.append(FileNote(shown(one.file.path), f"{text}; {advice}"))
         (now, _), (wanted, _) = one.readers.decide(one.before), one.readers.desired_audience(one.before)
         if now == wanted:
             continue
         path = shown(one.file.path)
-        if refuses and wanted == scan.asked and widens(wanted, now, people):
+        if refuses and wanted == scan.asked and widens_audience(wanted, now, people):
             check_widening(people, path, now, wanted, confirmed=False)
-        has, lacks = readers_in_words(people, now), readers_in_words(people, wanted)
+        has, lacks = describe_audience(people, now), describe_audience(people, wanted)
         text = f"it is for {has}, and has not gone to {lacks}"
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
         step = _sharing(one, wanted, people) if scan.widen is None else NextStep(Step.CONFIRM_READERS)
@@ -74,13 +74,13 @@ def kept_narrow(scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleV
             continue
         if NoticeCode.READERS_OF_SOURCES.matches(plan.reason) or plan.reason == MAY_BE_RENAMED:
             yield FileNote(
-                shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.reason}"
+                shown(plan.file.path), f"it is for {describe_audience(people, plan.audience)}: {plan.reason}"
             )
         elif (
             scan.files[number].readers.keeps_existing
             and NoticeCode.READERS_AS_BEFORE.matches(plan.reason)
             and scan.files[number].readers.stated_in_file is None
-            and widens(plan.audience, usual, people)
+            and widens_audience(plan.audience, usual, people)
         ):
             path, label = shown(plan.file.path), audience_label(people, plan.audience)
             yield FileNote(

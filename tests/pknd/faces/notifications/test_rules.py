@@ -64,7 +64,7 @@ async def test_a_mention_notifies_once_and_a_burst_is_one(tmp_path):
 async def test_no_word_of_a_section_shows(tmp_path):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), listening_tab(ben) as shown:
         library = anna.daemon.library
-        await anna.daemon.social.circles.new("board", CircleRequest(("Ben",), team=CIRCLE))
+        await anna.daemon.social.circles.create("board", CircleRequest(("Ben",), team=CIRCLE))
         request = PublishRequest(text="# Layoffs\n\n@Ben decides", kind=Kind.PAGE, audience="board")
         item = (await library.items.publish(request)).item
         assert await taken(shown) == [("Anna mentioned you in a restricted page", "")]
@@ -80,7 +80,7 @@ async def test_no_word_of_a_section_shows(tmp_path):
 @pytest.mark.slow
 async def test_a_note_to_a_section_and_a_page_moved_there_stay_unnamed(tmp_path):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), listening_tab(ben) as shown:
-        await anna.daemon.social.circles.new("board", CircleRequest(("Ben",), team=CIRCLE))
+        await anna.daemon.social.circles.create("board", CircleRequest(("Ben",), team=CIRCLE))
         essay = await ben.daemon.library.items.publish(PublishRequest(text="# Essay", audience="public"))
         item = await page(ben, "# Layoffs")
         await anna.daemon.library.remarks.share(essay.item, ShareRequest("board", "For the layoffs"))

@@ -194,7 +194,7 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
 async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
     anna: Inside, browser: Browser, tmp_path: Path, monkeypatch
 ) -> None:
-    await anna.daemon.social.circles.new("aero", CircleRequest())
+    await anna.daemon.social.circles.create("aero", CircleRequest())
     notes = {f"notes/{name}.md": f"# {name}\n\nAll about {name}.\n" for name in ("Oven", "Resin", "Wax")}
     for more in ({}, {"notes/Wax.md": "# Wax\n\nAll about Wax, and polish.\n"}):
         await confirm(
@@ -207,7 +207,7 @@ async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
     # A page that was taken from the team does not come back with the next copy of its folder.
     rules = {f"rules/{name}.md": f"# {name}\n\nOn {name}.\n" for name in ("Pay", "Keys", "Hours", "Leave")}
     await confirm(browser, (await drop(browser, "circle=aero", rules))[0])
-    await anna.daemon.social.circles.new("board", CircleRequest())
+    await anna.daemon.social.circles.create("board", CircleRequest())
     for title, to in (("Pay", "board"), ("Keys", "private")):
         moving = ReadersRequest(to, confirmed=True)
         await anna.daemon.library.audience_changer.change((await places(anna))[f"/rules/{title}"], moving)
@@ -267,7 +267,7 @@ async def test_new_things_go_to_the_team_that_the_user_is_in(anna: Inside, brows
         return {form.fields["to"] for view in views for form in view.forms if "to" in form.fields}
 
     for name in ("aero", "board"):
-        await anna.daemon.social.circles.new(name, CircleRequest())
+        await anna.daemon.social.circles.create(name, CircleRequest())
     assert await readers() == {"private"}
     for address, wanted in (
         ("/circle?name=board", "board"),

@@ -84,7 +84,7 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         assert "asks to come back" in (await browser.get("/circle?name=aero"))[1]
         assert "Decline" in (await browser.get("/circle/people?name=aero"))[1]
 
-        await b.social.circles.new("sales", CircleRequest())
+        await b.social.circles.create("sales", CircleRequest())
         link = await b.network.invitations.invite(InviteRequest(circle="sales"))
         _, page = await browser.send("/connect", address=link.invitation)
         assert "Welcome to <bdi>sales" in page and "can read them. If you have just joined" in page
@@ -102,7 +102,7 @@ async def test_a_continuation_is_followed_and_begun_only_after_a_question(
     async with Inside("Bruno", tmp_path).running() as b:
         await browser.send("/circles/new", name="aero")
         await b.network.joins.join(JoinRequest((await browser.send("/invitations", circle="aero"))[1]))
-        await b.social.circles.continue_("aero", CircleRequest(("Anna",), yes=True))
+        await b.social.circles.continue_circle("aero", CircleRequest(("Anna",), yes=True))
         link = (await b.network.invitations.invite(InviteRequest(circle="aero"))).invitation
         question = "admins now: you; admins afterwards: Bruno"
         assert question in (await browser.send("/connect", address=link))[1]

@@ -42,7 +42,7 @@ async def fork(daemon: Daemon, item: str, base: str, text: str) -> str:
 
 
 async def team_page(ann: Daemon, text: str = TEXT) -> str:
-    await ann.social.circles.new("team", CircleRequest(("Ben",)))
+    await ann.social.circles.create("team", CircleRequest(("Ben",)))
     page = await ann.library.items.publish(PublishRequest(text=text, audience="team", kind=Kind.PAGE))
     await settle()
     return page.item

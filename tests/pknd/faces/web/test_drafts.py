@@ -103,7 +103,7 @@ async def test_after_a_move_done_names_the_readers_or_keeps_own_words(tmp_path: 
         browser_of(ben.daemon) as member,
         browser_of(cleo.daemon) as outsider,
     ):
-        await ada.daemon.social.circles.new("board", CircleRequest(people=("Ben",)))
+        await ada.daemon.social.circles.create("board", CircleRequest(people=("Ben",)))
         item = await page(ada, TEXT.replace("Last", "End"))
         await change(ben if is_joint else ada, item, "End", "Last")
         await settle()

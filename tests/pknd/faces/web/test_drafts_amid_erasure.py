@@ -159,7 +159,7 @@ async def test_a_shared_draft_loses_the_secret_of_a_text_that_never_came(tmp_pat
 @pytest.mark.parametrize("is_joint", [True, False])
 async def test_an_erasure_reaches_a_draft_along_with_a_move(tmp_path, editor, is_joint):
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
-        await ada.daemon.social.circles.new("board", CircleRequest(people=("Ben",)))
+        await ada.daemon.social.circles.create("board", CircleRequest(people=("Ben",)))
         item = await page_with_secret(ben if is_joint else ada)
         await write(browser, item, editor, text=TYPED, later="1")
         async with apart([ada], [ben]):

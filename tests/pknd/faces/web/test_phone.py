@@ -82,14 +82,14 @@ async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna)
             if (method, route) not in ALLOWED:
                 status, page = await (phone.get(path) if method != "POST" else phone.send(path))
                 assert status == 403 and CLOSED in page, route
-        await anna.daemon.social.circles.new("aero", CircleRequest())
+        await anna.daemon.social.circles.create("aero", CircleRequest())
         for path in ("/static/none", "/pair/a/b", "/none"):
             assert "aero" not in (await stranger.get(path))[1]
 
 
 @pytest.mark.slow
 async def test_only_an_own_editor_attends_a_shared_draft_on_a_phone_too(anna, browser):
-    await anna.daemon.social.circles.new("aero", CircleRequest())
+    await anna.daemon.social.circles.create("aero", CircleRequest())
     request = PublishRequest(text="# Oven\n\nHot. %%ask Ben%%\n", kind=Kind.PAGE, audience="aero")
     item = (await anna.daemon.library.items.publish(request)).item
     async with phone_of(anna) as phone:
@@ -123,7 +123,7 @@ async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_p
     forms = [re.sub(r"\{\w+\}", "[^/]+", path) for method, path in ALLOWED if method == "POST"]
     async with bruno.running(), phone_of(anna) as phone:
         assert "/folders" not in (await phone.get("/"))[1]
-        await anna.daemon.social.circles.new("aero", CircleRequest())
+        await anna.daemon.social.circles.create("aero", CircleRequest())
         for wanted in (InviteRequest(), InviteRequest(circle="aero")):
             link = (await invitations.invite(wanted)).invitation
             await bruno.daemon.network.joins.join(JoinRequest(link))
@@ -262,7 +262,7 @@ def test_the_certificate_suits_phones_and_changes_only_when_it_must(tmp_path):
 
 @pytest.mark.slow
 async def test_move_changes_no_readers(anna):
-    await anna.daemon.social.circles.new("aero", CircleRequest())
+    await anna.daemon.social.circles.create("aero", CircleRequest())
     await anna.daemon.social.circles.new_section("board", "aero", CircleRequest())
     move = f"/move?item={await team_page(anna, '# Pay')}"
     async with phone_of(anna) as phone:

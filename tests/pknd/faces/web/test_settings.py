@@ -50,7 +50,7 @@ async def test_the_shown_words_open_the_downloaded_backup(
     assert (await run_backup("make", anna.folder, tmp_path / "first"))["words_unseen"]
     assert "Write down your recovery words first" in (await browser.get("/settings"))[1]
     words = " ".join(re.findall(r"<li>([a-z]+)</li>", (await browser.send("/machine/words"))[1]))
-    assert not await anna.daemon.library.identity.words_unseen()
+    assert not await anna.daemon.library.identity.are_recovery_words_unseen()
     (file := tmp_path / "b").write_bytes(await downloaded(browser, "/machine/backup"))
     done = await asyncio.to_thread(
         restore,

@@ -89,7 +89,7 @@ async def test_a_request_to_read_a_changed_page_returns_with_its_words(tmp_path:
 async def test_a_section_says_who_removed_its_former_member(tmp_path: Path) -> None:
     async with open_office(tmp_path) as office:
         anna, _, chiara, _ = office.people
-        await circles(anna).new("hr", CircleRequest((key(chiara),), team="aero"))
+        await circles(anna).create("hr", CircleRequest((key(chiara),), team="aero"))
         await settle()
         async with browser_of(chiara.daemon) as browser:
             assert "Leave the section" in (await browser.get("/circle/people?name=hr"))[1]

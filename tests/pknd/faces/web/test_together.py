@@ -39,7 +39,7 @@ async def words(browser: Browser, address: str) -> str:
 
 async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await anns.send("/write", title="List", text="- tea", to="team")
         await anns.send("/write", title="Rye", text=TEXT, to="team", kind="note")
         page, note = await arrived(ben, "List"), await arrived(ben, "Rye")
@@ -73,7 +73,7 @@ async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: P
 async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> None:
     folder = write(tmp_path / "book", {"rye.md": TEXT})
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         async for _ in ann.transfer.folders.follow(FollowRequest(str(folder), "team", rest_s=0.05)):
             pass
         await anns.send("/folders", do="follow", path=str(folder), to="team", kind="page")
@@ -100,7 +100,7 @@ async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> Non
 
 async def test_a_note_for_friends_becomes_a_page_when_it_is_shared_with_a_circle(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await anns.send("/write", title="Plan", text="Soon.", to="trusted")
         address = f"/items/{await arrived(ann, 'Plan')}/readers"
         _, form = await anns.get(address)
@@ -116,7 +116,7 @@ async def test_a_note_for_friends_becomes_a_page_when_it_is_shared_with_a_circle
 
 async def test_a_page_counts_for_its_first_author_after_a_colleague_has_edited_it(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await anns.send("/write", title="List", text="- tea", to="team")
         await anns.send("/write", title="Who has the key?", text="", to="team", kind="question")
         page, _ = await arrived(ben, "List"), await arrived(ben, "Who has the key?")
@@ -140,7 +140,7 @@ async def test_the_inbox_and_results_quote_links_by_their_words(tmp_path: Path) 
 
 async def test_a_page_with_two_versions_at_once_is_similar_only_once(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await anns.send("/write", title="Rye", text=TEXT, to="team")
         await anns.send("/write", title="Spelt", text=TEXT + "Or spelt.", to="team")
         page, other = await arrived(ben, "Rye"), await arrived(ben, "Spelt")

@@ -27,7 +27,7 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkey
     # The question outlasts a restart.
     new.settings = {}
     async with anna.running(), new.running(), browser_of(new.daemon) as browser:
-        await anna.daemon.social.circles.new("aero", CircleRequest())
+        await anna.daemon.social.circles.create("aero", CircleRequest())
         await published(anna, "# Home\n\nWind tunnels are booked here.", "aero")
         link = (await anna.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
         # In an office the two have met before the newcomer has a name.

@@ -141,7 +141,7 @@ async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, b
     files = {"hr/index.md": "# People", "hr/us/tax.md": "# Tax\n\nLogo", "hrx/vpn.md": "# VPN\n\nLogo"}
     files |= {f"art/logo-{n}.svg": f'<svg xmlns="http://www.w3.org/2000/svg" id="{n}"/>' for n in range(22)}
     await browser.send("/circles/new", name="aero")
-    await anna.daemon.social.circles.new("board", CircleRequest(team="aero"))
+    await anna.daemon.social.circles.create("board", CircleRequest(team="aero"))
     await imported(anna, write(tmp_path / "book", files), audience="aero")
     for title, audience in (("Budget", "board"), ("Diary", "private")):
         await anna.daemon.library.items.publish(PublishRequest(text=f"# {title}\n\nLogo", audience=audience))
@@ -221,7 +221,7 @@ async def test_a_browser_gets_a_static_file_once(browser) -> None:
 @pytest.mark.slow
 async def test_a_pin_ends_when_its_page_goes_to_other_readers(anna, browser) -> None:
     await browser.send("/circles/new", name="aero")
-    await anna.daemon.social.circles.new("board", CircleRequest(team="aero"))
+    await anna.daemon.social.circles.create("board", CircleRequest(team="aero"))
     item = await page(anna, "# Budget\n")
     await browser.send(f"/items/{item}/pin", wanted="yes")
     for audience in ("board", "aero"):

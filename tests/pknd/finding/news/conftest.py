@@ -25,7 +25,7 @@ from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.reading.summaries import SourceDevices
-from pknd.social.people.founding_records import founding_records
+from pknd.social.people.founding_records import write_founding_records
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -92,7 +92,7 @@ class Reader:
             for person in people:
                 set_opinion(db, person.author, trust, person.name, self.now)
             self.view = read_view(db, self.env.keys.author, max_disk=2**30, now=self.now)
-            set_near_authors(db, self.view.near)
+            set_near_authors(db, self.view.trust_network)
 
         await self.env.store.write(work)
 
@@ -124,7 +124,7 @@ async def reader(tmp_path: Path) -> AsyncIterator[Reader]:
     store = Store.open(tmp_path / "home")
     keys, _ = open_keys(tmp_path / "home" / "keys", random_bytes=os.urandom)
     env = Environment(tmp_path / "home", store, keys, lambda: found.now, lambda: 0.0, os.urandom)
-    await store.write(lambda db: founding_records(db, Environment(**_at(env)), "Reader"))
+    await store.write(lambda db: write_founding_records(db, Environment(**_at(env)), "Reader"))
     found = Reader(env)
     try:
         yield found

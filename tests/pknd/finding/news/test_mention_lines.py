@@ -39,7 +39,7 @@ async def test_the_line_is_the_one_that_means_the_user(tmp_path):
 async def test_the_line_follows_edits_erasures_and_rights(tmp_path, seen):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), browser_of(ben.daemon) as browser:
         library = anna.daemon.library
-        await anna.daemon.social.circles.new("board", CircleRequest(team=CIRCLE))
+        await anna.daemon.social.circles.create("board", CircleRequest(team=CIRCLE))
         items = [await page(anna, "# Pay\n\n@Ben gets a raise"), await page(anna, "# Door\n\n@Ben knows it")]
         for item in items if seen else ():
             await ben.daemon.finding.news.mark_item_seen(item)

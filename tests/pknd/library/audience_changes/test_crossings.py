@@ -69,7 +69,7 @@ async def test_a_machine_that_was_away_keeps_its_files(tmp_path: Path) -> None:
 
 async def test_a_removed_member_gets_no_later_page_and_takes_none_away(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         draft = await write(ann, "# Draft", "private")
         index = await write(ann, "# Index\n\n![[Draft]] [[His]]", "team", kind=Kind.PAGE)
         await reaches(ben, index)

@@ -49,8 +49,8 @@ async def two_circles(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon, Daemo
         for one, other, name in ((ann, cem, "Cem"), (cem, ann, "Ann")):
             await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
         await cem.network.channel.dial("127.0.0.1", ann.network.channel.port)
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
-        await ann.social.circles.new("board", CircleRequest(("Cem",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("board", CircleRequest(("Cem",)))
         await settle()
         yield ann, ben, cem
 
@@ -352,7 +352,7 @@ async def test_an_update_undoes_no_import_or_deletion_of_the_partner(tmp_path: P
         await ann.library.items.publish(
             PublishRequest(path=str(file), audience="team", kind=Kind.PAGE, folder="api")
         )
-        await ann.social.circles.admin("board", CircleRequest(("Cem",)))
+        await ann.social.circles.promote("board", CircleRequest(("Cem",)))
         [copy] = (await ann.library.audience_changer.change("api/", asked)).moved
         await settle()
         theirs = await seen(cem, copy.item)
@@ -433,7 +433,7 @@ async def test_news_favourites_and_links_follow_a_moved_page_into_the_trash(tmp_
 @pytest.mark.parametrize("act", ["write", "erase"])
 async def test_a_widened_page_in_the_trash_keeps_its_earlier_item(tmp_path: Path, act: str) -> None:
     async with two_circles(tmp_path) as (ann, ben, _):
-        await ann.social.circles.new("all", CircleRequest(("Ben", "Cem")))
+        await ann.social.circles.create("all", CircleRequest(("Ben", "Cem")))
         old = (await write(ann, TEXT, "Ben")).item
         await ann.library.items.edit(old, EditRequest(text=TEXT.replace("230", "240")))
         await settle()

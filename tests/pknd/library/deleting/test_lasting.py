@@ -235,7 +235,7 @@ async def test_an_offline_restore_of_erased_words_is_late_and_stays_so(tmp_path:
 async def test_two_admins_erase_at_once_and_are_told_to_repeat_one(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as people:
         ann, ben = people
-        await ann.daemon.social.circles.admin(CIRCLE, CircleRequest(("Ben",)))
+        await ann.daemon.social.circles.promote(CIRCLE, CircleRequest(("Ben",)))
         item = await page(ann, TEXT)
         async with unaware_of(erase_words(ann), people, ben):
             await erase_words(ben, "desk")

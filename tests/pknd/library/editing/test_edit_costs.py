@@ -83,7 +83,7 @@ async def test_an_edit_reads_little_however_long_the_history(
     async with anna.running():
         async with bruno.running():
             await befriend(anna, bruno)
-            await circles(anna).new("aero", CircleRequest(("Bruno",)))
+            await circles(anna).create("aero", CircleRequest(("Bruno",)))
         items, costs = anna.daemon.library.items, []
         await items.publish(PublishRequest(text="# Rota\n", kind=Kind.PAGE, audience="aero"))
         page = await items.publish(PublishRequest(text="# Handbook\n", kind=Kind.PAGE, audience="aero"))

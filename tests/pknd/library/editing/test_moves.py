@@ -104,7 +104,7 @@ async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
     ann, member = anna.daemon, Inside("Ben", tmp_path)
     async with member.running() as ben:
         await befriend(anna, member)
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         leave, old, _ = [await page(ann, title, "hr") for title in ("Leave", "Old", "Pay")]
         await page(ann, "Tax", "hr/us")
         await page(ann, "Memo", "", kind=Kind.NOTE)
@@ -177,7 +177,7 @@ async def test_a_move_that_a_wrong_clock_outdates_is_reported(anna):
 @pytest.mark.slow
 async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, tmp_path):
     ann, book = anna.daemon, write(tmp_path / "book", BOOK)
-    await ann.social.circles.new("team", CircleRequest(()))
+    await ann.social.circles.create("team", CircleRequest(()))
     await imported(anna, book, audience="team", folder="b")
     assert await outline(ann, "team") == f"b=Start[{ORDERED}]"
 
@@ -200,7 +200,7 @@ async def test_a_successors_import_keeps_the_teams_order_and_adds_its_own_change
     ann, member = anna.daemon, Inside("Ben", tmp_path)
     async with member.running() as ben:
         await befriend(anna, member)
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         hers = write(tmp_path / "hers", BOOK)
         await imported(anna, hers, audience="team", pages=True)
         await move(ann, "Values", "it")

@@ -259,7 +259,7 @@ async def test_a_writer_cuts_a_teams_page_for_that_team_alone(tmp_path: Path) ->
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         door = await team_page(anna, "# Door\n\nThe door is red.\n")
         circles, editing = bruno.daemon.social.circles, bruno.daemon.library.editing
-        await circles.new("board", CircleRequest())
+        await circles.create("board", CircleRequest())
         await settle()
 
         def cut(audience):
@@ -280,7 +280,7 @@ async def test_a_writer_cuts_a_teams_page_for_that_team_alone(tmp_path: Path) ->
 
         # A former team is told from a present one of the same name, and not by its id.
         await circles.leave(CIRCLE)
-        await circles.new(CIRCLE, CircleRequest())
+        await circles.create(CIRCLE, CircleRequest())
         await settle()
         assert (await seen(bruno.daemon, door)).audience == f"Anna/{CIRCLE}"
         await refused(cut(CIRCLE), ErrorCode.CONFLICT)
@@ -311,7 +311,7 @@ async def test_an_edit_does_not_make_a_colleagues_page_ones_own(tmp_path: Path) 
 @pytest.mark.slow
 async def test_a_sections_page_is_cut_for_that_section_and_merged_back(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
-        await anna.daemon.social.circles.new("board", CircleRequest(("Bruno",), team=CIRCLE))
+        await anna.daemon.social.circles.create("board", CircleRequest(("Bruno",), team=CIRCLE))
         request = PublishRequest(text="# Pay\n\nIt rises.\n", kind=Kind.PAGE, audience="board")
         pay = (await anna.daemon.library.items.publish(request)).item
         await settle()

@@ -37,7 +37,7 @@ async def place(daemon: Daemon, item: str, path: str | None = None) -> None:
 @pytest.mark.slow
 async def test_a_link_outlasts_a_rename_and_a_drop_also_for_a_newcomer(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        await ann.social.circles.new("team", CircleRequest())
+        await ann.social.circles.create("team", CircleRequest())
         costs = await page(ann, "Expenses")
         await ann.library.items.edit(costs, EditRequest(title="Costs"))
         await ann.library.items.old_versions.drop(costs)
@@ -58,7 +58,7 @@ async def test_a_link_outlasts_a_rename_and_a_drop_also_for_a_newcomer(tmp_path:
 
 async def test_links_follow_a_move_and_name_the_trash(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as ann:
-        await ann.social.circles.new("team", CircleRequest())
+        await ann.social.circles.create("team", CircleRequest())
         start, rules = await page(ann, "Start", "[[Über-uns/Rules]]"), await page(ann, "Rules")
         await place(ann, rules, "/Über-uns")
         assert (await seen(ann, start)).targets == {"[[Über-uns/Rules]]": rules}
@@ -83,7 +83,7 @@ async def test_links_follow_a_move_and_name_the_trash(tmp_path: Path) -> None:
 
 async def test_a_title_that_is_used_again_means_the_new_page_only_in_new_links(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as ann:
-        await ann.social.circles.new("team", CircleRequest())
+        await ann.social.circles.create("team", CircleRequest())
         old = await page(ann, "Roadmap")
         cases = {
             "See the old [[Roadmap]] first.\n\nMore.": "o",

@@ -57,7 +57,7 @@ async def test_another_audience_or_address_is_another_item(tmp_path: Path) -> No
 
 async def test_the_circle_of_the_earlier_item_is_named(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as daemon:
-        await daemon.social.circles.new("aero", CircleRequest())
+        await daemon.social.circles.create("aero", CircleRequest())
         await daemon.library.items.publish(PublishRequest(url=URL, audience="aero"))
         private = await daemon.library.items.publish(PublishRequest(url=URL, audience="private"))
         assert 'audience "aero" stays' in private.warnings[0]

@@ -56,7 +56,7 @@ async def test_a_friend_finds_a_bookmark_by_a_word_of_its_page_and_gets_no_copy(
         await ann.library.items.edit(kept.item, EditRequest(title="Floods", text="for the race"))
         for one in (ann, ben):
             await finds(one, "syzygy", "Floods")
-        assert not ben.social.people.view.doubted
+        assert not ben.social.people.view.doubted_authors
         assert (await seen(ben, kept.item)).page_text is None
         page = await stored_page(ann)
     assert holds(tmp_path / "ann", page) and not holds(tmp_path / "ben", page)

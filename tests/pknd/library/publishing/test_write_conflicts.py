@@ -28,7 +28,7 @@ from pknd.base.errors import DomainError
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.publishing.gate import Gate
 from pknd.library.wiring import LibraryWing
-from pknd.social.circles.roles import Roles
+from pknd.social.circles.roles import RoleCommands
 from pknd.social.trust.own_circles import granted_devices
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.social.circles import epochs_of
@@ -255,7 +255,7 @@ async def test_a_colleagues_act_overtakes_an_edit(tmp_path: Path, overtaker: str
 
         async def overtake() -> None:
             if overtaker == "reader":
-                await Roles(at.ann.env, social.people, social.circles).set_role(
+                await RoleCommands(at.ann.env, social.people, social.circles).set_role(
                     CIRCLE, RoleRequest("Ben", "reader", True)
                 )
             else:

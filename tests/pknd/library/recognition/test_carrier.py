@@ -152,7 +152,7 @@ async def test_late_words_reach_neither_a_newcomer_without_the_past_nor_a_remove
     async with wiki(tmp_path, "Anna", "Bruno", "Chiara") as (anna, bruno, chiara):
         circles, nora = anna.daemon.social.circles, Member("Nora", tmp_path)
         if has_log:
-            await circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+            await circles.promote(CIRCLE, CircleRequest(("Bruno",), yes=True))
         item = await publish(anna, recording(tmp_path), CIRCLE)
         await settle()
         async with nora.running():
@@ -199,7 +199,7 @@ async def test_late_words_never_overtake_a_removal(tmp_path, monkeypatch, has_lo
     async with wiki(tmp_path, "Anna", "Bruno", "Chiara", "Dora") as (anna, bruno, chiara, dora):
         circles, nora = anna.daemon.social.circles, Member("Nora", tmp_path)
         if has_log:
-            await circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+            await circles.promote(CIRCLE, CircleRequest(("Bruno",), yes=True))
         item, draft = [await publish(anna, recording(tmp_path), CIRCLE) for _ in range(2)]
         async with nora.running():
             await befriend(anna, nora)
@@ -236,7 +236,7 @@ async def test_late_words_never_overtake_a_removal(tmp_path, monkeypatch, has_lo
 async def test_late_words_wait_for_an_own_device_that_has_only_the_new_key(tmp_path, monkeypatch):
     async with wiki(tmp_path, "Anna", "Bruno", "Chiara") as (anna, _, chiara), AsyncExitStack() as stack:
         circles, nora = anna.daemon.social.circles, Member("Nora", tmp_path)
-        await circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+        await circles.promote(CIRCLE, CircleRequest(("Bruno",), yes=True))
         item = await publish(anna, recording(tmp_path), CIRCLE)
         async with nora.running():
             await befriend(anna, nora)
@@ -265,7 +265,7 @@ async def test_late_words_wait_for_an_own_device_that_has_only_the_new_key(tmp_p
 async def test_a_removed_persons_new_device_gets_the_words_that_she_had(tmp_path, has_log):
     async with wiki(tmp_path, "Anna", "Bruno", "Chiara") as (anna, _, chiara):
         if has_log:
-            await anna.daemon.social.circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+            await anna.daemon.social.circles.promote(CIRCLE, CircleRequest(("Bruno",), yes=True))
         await spoken(anna, tmp_path, CIRCLE)
         await anna.daemon.social.circles.remove(CIRCLE, CircleRequest(("Chiara",)))
         await settle()

@@ -30,7 +30,7 @@ pytestmark = pytest.mark.slow
 
 async def test_remarks_go_only_to_the_readers_that_their_writer_saw(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         old = (await write(ann, TEXT, "team")).item
         await ann.library.items.edit(old, EditRequest(tags=("bread",)))
         await settle()
@@ -75,7 +75,7 @@ async def test_remarks_go_only_to_the_readers_that_their_writer_saw(tmp_path: Pa
 
 async def test_an_admin_decides_suggestions_also_for_a_leaver(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await settle()
         note = (await write(ben, TEXT, "team")).item
         await settle()
@@ -94,7 +94,7 @@ async def test_an_admin_decides_suggestions_also_for_a_leaver(tmp_path: Path) ->
 
 async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as ann:
-        await ann.social.circles.new("team", CircleRequest())
+        await ann.social.circles.create("team", CircleRequest())
         item = (await write(ann, TEXT, "team", kind=Kind.PAGE)).item
         for change in (("daily", "weekly"), ("230", "240")):
             await ann.library.items.edit(item, EditRequest(text=TEXT.replace(*change), base=item))
@@ -113,7 +113,7 @@ async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
 
 async def test_a_newcomer_answers_a_comment_whose_first_wording_they_lack(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        await ann.social.circles.new("team", CircleRequest(()))
+        await ann.social.circles.create("team", CircleRequest(()))
         note = (await write(ann, TEXT, "team")).item
         first = await ann.library.remarks.comment(note, CommentRequest("Too salty?"))
         await ann.social.circles.add("team", CircleRequest(("Ben",), yes=True))

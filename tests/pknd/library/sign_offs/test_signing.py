@@ -36,7 +36,7 @@ from pkn_protocol.sign_offs.proof import check_proof
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.social.circles.roles import Roles
+from pknd.social.circles.roles import RoleCommands
 from pknd.storage.store.records.ingest import ingest
 from tests.support.authoring import refused, seen
 from tests.support.forging import key_of, publish_unplanned, write_record
@@ -126,7 +126,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
 
         # A demoted admin's program approves all the same. Their removal must not make that count.
         for role in ("admin", "writer"):
-            await Roles(ann.env, ann.daemon.social.people, circles).set_role(
+            await RoleCommands(ann.env, ann.daemon.social.people, circles).set_role(
                 CIRCLE, RoleRequest("Ben", role, yes=True)
             )
             await settle()

@@ -81,7 +81,7 @@ async def test_a_continuation_keeps_the_mailbox_and_its_end_reaches_all(tmp_path
     async with awake(anna):
         await write(anna, "Handbook", CIRCLE)
     async with awake(bruno) as daemon:
-        await daemon.social.circles.continue_(CIRCLE, CircleRequest(yes=True))
+        await daemon.social.circles.continue_circle(CIRCLE, CircleRequest(yes=True))
         await write(bruno, "Fresh start", CIRCLE)
     async with awake(carla) as daemon:
         assert readable(carla) == {"Handbook"}
@@ -104,7 +104,7 @@ async def test_a_removed_admins_revenge_is_refused_by_a_member_who_has_heard(tmp
     team = Apart(tmp_path, "Anna", "Bruno", "Carla")
     anna, bruno, carla = await team.found()
     async with awake(anna) as daemon:
-        await daemon.social.circles.admin(CIRCLE, CircleRequest(("Bruno",)))
+        await daemon.social.circles.promote(CIRCLE, CircleRequest(("Bruno",)))
     await visit(bruno, carla)
     async with awake(anna) as daemon:
         await daemon.social.circles.remove(CIRCLE, CircleRequest(("Bruno",), yes=True))

@@ -44,7 +44,7 @@ async def test_a_stop_and_an_end_name_the_work_that_waits(tmp_path: Path) -> Non
         assert (await daemon.network.mailboxes.end(CIRCLE)).undecided == HANDOVER
         assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == HANDOVER
     async with awake(anna) as daemon:
-        await daemon.social.circles.accept(CIRCLE, BRUNO)
+        await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
         assert readable(anna) == {"Handover"}
         await settle(70)
         assert not rows(anna, "SELECT number FROM mailbox")
@@ -92,7 +92,7 @@ async def test_an_erased_page_beside_unread_work_is_told_until_that_is_accepted(
     await visit(bruno)
     async with awake(anna) as daemon:
         assert await alerts(daemon) == ["mailbox-keeps-erased"]
-        await daemon.social.circles.accept(CIRCLE, BRUNO)
+        await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
         await settle(70)
         assert readable(anna) == {"Handover"} and not await alerts(daemon)
 

@@ -204,7 +204,7 @@ async def test_teams_on_one_server_share_the_tries_and_the_new_password(tmp_path
             (drive / name).mkdir()
         async with awake(anna) as daemon:
             for name in names:
-                await daemon.social.circles.new(name, CircleRequest())
+                await daemon.social.circles.create(name, CircleRequest())
                 await daemon.network.mailboxes.use(name, f"{address}/{name}")
             states = await daemon.network.mailboxes.states()
         for one in states:

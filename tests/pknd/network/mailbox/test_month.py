@@ -147,14 +147,14 @@ async def test_a_team_that_never_meets_lives_a_month_and_the_storage_learns_noth
 
 async def join(month: Month, anna: Inside, *guests: Inside) -> str:
     async with month.day(1, anna) as daemon:
-        await daemon.social.circles.new(CIRCLE, CircleRequest())
+        await daemon.social.circles.create(CIRCLE, CircleRequest())
         await daemon.network.mailboxes.use(CIRCLE, month.addresses[anna.name])
         handbook, link = await page(anna, HANDBOOK), await invite(anna)
     for guest in guests:
         async with month.day(2, guest) as daemon:
             await daemon.network.mailboxes.join(JoinRequest(link), month.addresses[guest.name])
     async with month.day(3, anna) as daemon:
-        await daemon.social.circles.new("treasury", CircleRequest(("Bernhard",), team=CIRCLE))
+        await daemon.social.circles.create("treasury", CircleRequest(("Bernhard",), team=CIRCLE))
         await write(anna, "Salaries", "treasury")
         assert rows(anna, "SELECT stage FROM undelivered")
     return handbook
@@ -234,7 +234,7 @@ async def remove(month: Month, anna: Inside, ben: Inside, carla: Inside) -> None
         assert readable(carla) & {"New locks", "Afterthought", "Salaries"} == {"New locks"}
     async with month.day(26, anna) as daemon:
         assert not await alerts(daemon) and "Afterthought" not in titles(anna)
-        await daemon.social.circles.accept(CIRCLE, CircleRequest(("Bernhard",)))
+        await daemon.social.circles.accept_withheld(CIRCLE, CircleRequest(("Bernhard",)))
 
 
 async def restore(month: Month, anna: Inside, carla: Inside, handbook: str) -> None:

@@ -15,9 +15,9 @@ from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.finding.news.people import new_trusters
 from pknd.network.sync.grants import GrantExchange
-from pknd.social.people.founding_records import founding_records
+from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.service import People
-from pknd.social.trust.own_circles import TRUSTED, current_epoch
+from pknd.social.trust.own_circles import TRUSTED, ensure_current_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs_of
@@ -43,7 +43,7 @@ def opened(blocks: Sequence[bytes], key: Ed25519Key) -> set[EpochKey]:
 
 @pytest.fixture
 async def people(env: Environment, anna: Person, bruno: Person) -> People:
-    await env.store.write(lambda db: founding_records(db, env, "Me"))
+    await env.store.write(lambda db: write_founding_records(db, env, "Me"))
     for person in (anna, bruno):
         await env.store.write(person.join)
     found = People(env, max_disk=lambda: 10**9)
@@ -55,7 +55,7 @@ async def test_a_circle_of_one_is_granted_to_all_devices_of_that_person_alone(
     env: Environment, people: People, anna: Person, bruno: Person
 ) -> None:
     circle, keeper = circle_of_one(anna.author), GrantExchange(env, people)
-    epoch, _ = await env.store.write(lambda db: current_epoch(db, env, circle, [anna.author]))
+    epoch, _ = await env.store.write(lambda db: ensure_current_key(db, env, circle, [anna.author]))
     assert opened(await keeper.grants_for(link_of(anna)), anna.device) == {epoch}
     assert await keeper.grants_for(link_of(bruno)) == []
     phone, joined = second_device(anna)
@@ -73,7 +73,7 @@ async def test_trusted_people_get_the_trusted_circle_beside_their_own(
         await env.store.write(lambda db, p=person: set_opinion(db, p.author, TRUSTED, p.name, NOW))  # type: ignore[misc]
     await people.refresh()
     alone, _ = await env.store.write(
-        lambda db: current_epoch(db, env, circle_of_one(anna.author), [anna.author])
+        lambda db: ensure_current_key(db, env, circle_of_one(anna.author), [anna.author])
     )
     keeper = GrantExchange(env, people)
     for_anna = opened(await keeper.grants_for(link_of(anna)), anna.device)

@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.errors import DomainError
-from pknd.social.circles.service import NamedCircles
+from pknd.social.circles.service import CircleService
 from tests.support.office import circles, open_office
 
 pytestmark = pytest.mark.slow
@@ -28,7 +28,7 @@ async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path,
             return set()
 
         network = anna.daemon.network
-        commands = NamedCircles(
+        commands = CircleService(
             anna.env,
             anna.daemon.social.people,
             compare=remove_chiara,

@@ -17,7 +17,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
-from pknd.social.circles.roles import Roles
+from pknd.social.circles.roles import RoleCommands
 from tests.support.authoring import refused, seen, text_of
 from tests.support.forging import write_record
 from tests.support.homes import back_up, go_back
@@ -32,7 +32,7 @@ from tests.support.wiki import CIRCLE, Member, change, page, wiki
 
 
 async def set_role(admin: Inside, person: str, role: str, *, yes: bool = False) -> Circle:
-    service = Roles(admin.env, admin.daemon.social.people, circles(admin))
+    service = RoleCommands(admin.env, admin.daemon.social.people, circles(admin))
     changed = await service.set_role(CIRCLE, RoleRequest(person, role, yes))
     await settle()
     return changed
@@ -139,7 +139,7 @@ async def test_an_offline_edit_waits_for_an_admin_and_a_writer_gets_everything_b
             await meet(one, anna)
         await settle()
         assert {await text_of(one.daemon, rota) for one in (anna, bruno, dario)} == {"# Rota\n\nMonday.\n"}
-        await circles(anna).accept(CIRCLE, CircleRequest(("Dario",)))
+        await circles(anna).accept_withheld(CIRCLE, CircleRequest(("Dario",)))
         await settle()
         assert {await text_of(one.daemon, rota) for one in (anna, bruno, dario)} == {"# Rota\n\nFriday.\n"}
 
@@ -159,7 +159,7 @@ async def test_a_demoted_admin_keeps_the_past_and_a_link_admits_readers(tmp_path
         anna, bruno, chiara, dario = office.people
         note = await page(chiara, "# Rota\n\nMonday.\n", Kind.NOTE)
         await change(bruno, note, "Monday", "Friday")
-        await circles(anna).new("leads", CircleRequest(("Bruno",), team=CIRCLE))
+        await circles(anna).create("leads", CircleRequest(("Bruno",), team=CIRCLE))
         await settle()
         assert "your own role" in await refused(set_role(bruno, "Bruno", "writer"), "conflict")
         assert "no longer be an admin" in await refused(set_role(anna, "Bruno", "writer"), "unconfirmed")
@@ -184,7 +184,7 @@ async def test_a_demoted_admin_keeps_the_past_and_a_link_admits_readers(tmp_path
             await write(dario, "Spam", CIRCLE)
         await settle()
         assert titles(dario) == titles(bruno) == {"Handbook", "Rota", "Later"}
-        assert not (await circles(anna).unlink(CIRCLE)).links
+        assert not (await circles(anna).revoke_links(CIRCLE)).links
 
 
 @pytest.mark.slow

@@ -55,4 +55,4 @@ async def test_a_vouch_counts_by_the_clock_though_no_record_changes(tmp_path: Pa
         for steps in 0, 2, 0, -2, 0:
             ann.offset = steps * MAX_AHEAD_MS
             await people.refresh()
-            assert (author("far") in people.view.near) == (steps == 0)
+            assert (author("far") in people.view.trust_network) == (steps == 0)

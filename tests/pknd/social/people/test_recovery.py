@@ -15,8 +15,8 @@ from pkn_protocol.control.status import Recovered
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import KnownPerson, SelfState, recovery_records
-from pknd.social.people.founding_records import founding_records
-from pknd.social.people.recovery import NEWER_MAY_COME_MS, Recovery
+from pknd.social.people.founding_records import write_founding_records
+from pknd.social.people.recovery import NEWER_STATE_WAIT_MS, Recovery
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices
 from pknd.storage.environment import Environment
@@ -72,13 +72,13 @@ class Home:
         await self.people.refresh()
 
     def _found(self, db: sqlite3.Connection) -> None:
-        founding_records(db, self.env, None)
+        write_founding_records(db, self.env, None)
         for person in (anna, bruno, chiara):
             person.join(db)
 
     async def bring(self, records: list[Record]) -> None:
         await self.store.write(lambda db: [ingest(db, one, now=self.time) for one in records] and None)
-        await self.recovery.arrived(records)
+        await self.recovery.on_records_received(records)
 
     async def trusts(self) -> set[AuthorId]:
         known = await self.store.read(opinions)
@@ -100,7 +100,7 @@ async def home(tmp_path: Path) -> AsyncIterator[Home]:
 
 
 async def told(home: Home) -> Recovered:
-    found = await home.recovery.recovered()
+    found = await home.recovery.recent_recovery()
     assert found is not None
     return found
 
@@ -110,14 +110,14 @@ async def test_the_secret_stays_until_the_state_that_it_opened_is_on_disk(home: 
     await home.store.write(lambda db: [db.execute(one) for one in _FULL] and None)
     with pytest.raises(sqlite3.IntegrityError):
         await home.bring(records)
-    home.time += 2 * NEWER_MAY_COME_MS
-    await home.recovery.end_when_due()
+    home.time += 2 * NEWER_STATE_WAIT_MS
+    await home.recovery.delete_secret_if_due()
     assert read_author_seed(home.keys) is not None
     await home.store.write(lambda db: db.execute("DROP TRIGGER full") and None)
     await home.recovery.resume()
     assert await home.trusts() == {bruno.author}
-    home.time += NEWER_MAY_COME_MS
-    await home.recovery.end_when_due()
+    home.time += NEWER_STATE_WAIT_MS
+    await home.recovery.delete_secret_if_due()
     assert read_author_seed(home.keys) is None
 
 
@@ -129,7 +129,7 @@ async def test_a_newer_state_that_comes_later_takes_trust_away_again(home: Home,
     await home.bring(old)
     assert await home.trusts() == {bruno.author, chiara.author}
     assert (await told(home)).written == NOW - 500
-    home.time += NEWER_MAY_COME_MS - 1
+    home.time += NEWER_STATE_WAIT_MS - 1
     if restarted:
         await home.store.close()
         await home.start()
@@ -170,7 +170,7 @@ async def test_nobody_is_trusted_by_a_state_of_which_parts_are_missing(home: Hom
     await home.bring(old)
     await home.bring([first])
     assert await home.trusts() == set()
-    assert await home.recovery.recovered() == Recovered()
+    assert await home.recovery.recent_recovery() == Recovered()
     await home.bring(rest)
     assert await home.trusts() == {chiara.author}
 
@@ -178,10 +178,10 @@ async def test_nobody_is_trusted_by_a_state_of_which_parts_are_missing(home: Hom
 @pytest.mark.parametrize("days", [31, 366])
 async def test_the_secret_waits_for_a_friend_who_comes_late(home: Home, days: int) -> None:
     home.time += days * 86_400_000
-    await home.recovery.end_when_due()
+    await home.recovery.delete_secret_if_due()
     await home.bring(state_of(trusted(bruno, NOW - 2), time=NOW - 1))
-    await home.recovery.end_when_due()
+    await home.recovery.delete_secret_if_due()
     assert await home.trusts() == {bruno.author} and read_author_seed(home.keys) is not None
     home.time += days * 86_400_000
-    await home.recovery.end_when_due()
+    await home.recovery.delete_secret_if_due()
     assert read_author_seed(home.keys) is None

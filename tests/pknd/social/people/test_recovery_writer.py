@@ -14,9 +14,9 @@ import pytest
 
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import SelfState, open_recovery
-from pknd.social.people.founding_records import founding_records
+from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.recovery_writer import RecoveryWriter
-from pknd.social.trust.own_circles import TRUSTED, current_epoch
+from pknd.social.trust.own_circles import TRUSTED, ensure_current_key
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.changes import Topic
@@ -44,10 +44,10 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
         set_opinion(db, Person(f"Friend {number}").author, "trusted", None, NOW + number)
 
     def busy_day(db: sqlite3.Connection) -> None:
-        founding_records(db, env, "Ann")
+        write_founding_records(db, env, "Ann")
         for number in range(BUSY_DAY):
             opinion(db, number)
-            writer._write(db)
+            writer._write_state(db)
 
     await store.write(busy_day)
     running = asyncio.ensure_future(writer.run())
@@ -56,7 +56,7 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
         store.changes.notify(Topic.PEOPLE)
         await settle()
         assert written.empty()
-        epoch, _ = await store.write(lambda db: current_epoch(db, env, TRUSTED, ()))
+        epoch, _ = await store.write(lambda db: ensure_current_key(db, env, TRUSTED, ()))
         store.changes.notify(Topic.PEOPLE)
         await settle()
         [record] = written.get_nowait()
@@ -76,10 +76,10 @@ async def test_replaced_states_do_not_pile_up_at_friends(env: Environment, tmp_p
     written: list[Record] = []
 
     def many(db: sqlite3.Connection) -> None:
-        written.extend(founding_records(db, env, "Ann"))
+        written.extend(write_founding_records(db, env, "Ann"))
         for number in range(200):
             set_opinion(db, Person(f"Friend {number % 9}").author, "trusted", None, NOW + number)
-            written.extend(writer._write(db))
+            written.extend(writer._write_state(db))
 
     await env.store.write(many)
     friend = Store.open(tmp_path / "friend")

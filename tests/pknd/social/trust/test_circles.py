@@ -11,8 +11,8 @@ from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.signing import Ed25519Key
-from pknd.social.people.founding_records import founding_records
-from pknd.social.trust.own_circles import TRUSTED, current_epoch, members_changed, write_grants
+from pknd.social.people.founding_records import write_founding_records
+from pknd.social.trust.own_circles import TRUSTED, ensure_current_key, retire_trusted_key, write_grants
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.ingest import ingest
@@ -33,10 +33,10 @@ async def test_whom_one_trusts_after_somebody_was_untrusted_gets_the_earlier_key
     joined = Device(DeviceId(device.public), "desk", countersign_device(friend, device, NOW))
     record = sign_record(author=friend, key=author, time=NOW, kind="device", body=joined)
     try:
-        await store.write(lambda db: founding_records(db, env, "Ann"))
+        await store.write(lambda db: write_founding_records(db, env, "Ann"))
         await store.write(lambda db: ingest(db, record, now=NOW))
-        earlier, _ = await store.write(lambda db: current_epoch(db, env, TRUSTED, ()))
-        await store.write(lambda db: members_changed(db, env))
+        earlier, _ = await store.write(lambda db: ensure_current_key(db, env, TRUSTED, ()))
+        await store.write(lambda db: retire_trusted_key(db, env))
         await store.write(lambda db: set_opinion(db, friend, TRUSTED, None, NOW))
         [grant] = await store.write(lambda db: write_grants(db, env, TRUSTED, {friend}))
     finally:

@@ -39,7 +39,7 @@ BOOK = {
 @pytest.fixture
 async def teams(anna, tmp_path):
     for name, team in (("old", None), ("new", None), ("board", "old"), ("council", "new")):
-        await anna.daemon.social.circles.new(name, CircleRequest(team=team))
+        await anna.daemon.social.circles.create(name, CircleRequest(team=team))
     await imported(anna, write(tmp_path / "book", BOOK), audience="old", pages=True)
     await published(anna, "# Wages\n\nhush", "board")
     return anna

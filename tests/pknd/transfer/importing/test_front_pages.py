@@ -19,7 +19,7 @@ async def test_a_page_beside_its_folder_is_the_front_page_also_after_changes(ann
         tree = await anna.daemon.library.collections.tree(TreeRequest("team"))
         return {one.title: one.folder + "*" * one.front for one in tree.entries}
 
-    await anna.daemon.social.circles.new("team", CircleRequest(()))
+    await anna.daemon.social.circles.create("team", CircleRequest(()))
     wiki = tmp_path / "wiki"
     files: dict[str, str | bytes] = {
         "Office.md": "# The office\n\nSee the [keys](Office/Home.md), which open all doors of the house.\n",

@@ -123,7 +123,7 @@ async def test_a_removed_member_moves_nothing(anna, tmp_path):
     ann, member = anna.daemon, Inside("Ben", tmp_path)
     async with member.running() as ben:
         await befriend(anna, member)
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await imported(anna, write(tmp_path / "book", FILES), audience="team", pages=True)
         await settle()
         assert readable(member) == set(TREE)
@@ -193,7 +193,7 @@ async def test_a_follower_shares_no_new_name_of_a_private_folder(anna, tmp_path)
 async def test_members_share_one_tree(tmp_path):
     book = write(tmp_path / "book", FILES)
     async with friends(tmp_path) as (ann, ben):
-        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
         await done(ann.transfer.work.import_paths(ImportRequest((str(book),), "team", pages=True)))
         await ann.library.items.publish(PublishRequest(text="# Diary", audience="team", folder="hr"))
         await finds(ben, "diary", "Diary")

@@ -25,7 +25,7 @@ async def brought(anna, folder, **more):
 
 @pytest.fixture
 async def team(anna):
-    await anna.daemon.social.circles.new("team", CircleRequest(()))
+    await anna.daemon.social.circles.create("team", CircleRequest(()))
     return anna
 
 

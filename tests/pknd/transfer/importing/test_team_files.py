@@ -43,7 +43,7 @@ async def ben(tmp_path):
 
 async def found_team(admin, member):
     await befriend(admin, member)
-    await admin.daemon.social.circles.new("team", CircleRequest((member.name,)))
+    await admin.daemon.social.circles.create("team", CircleRequest((member.name,)))
     await settle()
 
 

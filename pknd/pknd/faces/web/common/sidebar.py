@@ -223,7 +223,7 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
         trees=Trees(levels, tree, item),
         teams=teams,
         team=next((one for one in (*wanted, *names) if one in names), None),
-        connections=sorted((view.name(person)[0], did_key(person)) for person in view.connected),
+        connections=sorted((view.name(person)[0], did_key(person)) for person in view.team_of_two_people),
         favourites=favourites,
         online=_online(face),
         copies=copies,

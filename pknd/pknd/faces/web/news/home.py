@@ -34,7 +34,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
     on_phone = ON_PHONE in request.app
-    if not on_phone and await services.library.identity.awaits_name():
+    if not on_phone and await services.library.identity.needs_name():
         return go_to("/welcome")
     asked = await questions_digest(face)
     news, mine, questions = await asyncio.gather(
@@ -71,7 +71,7 @@ def _searched_people(face: Face) -> list[str]:
     """Name all who may get the words of a search now."""
     view, peers = face.social.people.view, face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
-    return sorted(map(view.called, people))
+    return sorted(map(view.peer_label, people))
 
 
 async def needs_own_home(face: Face) -> bool:
@@ -79,7 +79,7 @@ async def needs_own_home(face: Face) -> bool:
     news = await face.finding.news.news(limit=1, bundled=True)
     if news.roles or news.refused or news.trusting or not all(one.present for one in news.members):
         return True
-    return await face.library.identity.awaits_name()
+    return await face.library.identity.needs_name()
 
 
 async def warnings_of(request: web.Request) -> dict[str, Any]:

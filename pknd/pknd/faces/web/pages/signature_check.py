@@ -34,7 +34,7 @@ async def _show(request: web.Request) -> web.StreamResponse:
         request,
         "sign_offs/check.html",
         status=422 if trouble else 200,
-        is_new=await face.library.identity.awaits_name(),
+        is_new=await face.library.identity.needs_name(),
         trouble=trouble,
         result=result,
     )

@@ -31,7 +31,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _trash(request: web.Request) -> web.StreamResponse:
     face, name = request.app[FACE], request.query.get("circle", "")
-    name = name and (await face.social.circles.circle(name, copies=False)).name
+    name = name and (await face.social.circles.circle(name, count_copies=False)).name
     wanted = ListFilter(audience=name or None, cursor=request.query.get("after") or None, trash=True)
     return face.render(
         request,
@@ -77,7 +77,7 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request) if request.method == "POST" else {}
     folder, items = await face.library.collections.folders.find_trashed(request.query.get("key", ""))
-    if folder.circle and not (await face.social.circles.circle(folder.circle, copies=False)).admin:
+    if folder.circle and not (await face.social.circles.circle(folder.circle, count_copies=False)).admin:
         raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase a folder", "ask one")
     wanted, shown = RetractRequest(tuple(map(cid_text, items)), others=True), digest(sorted(items))
     sure = field(fields, "sure") if field(fields, "shown") == shown else ""

@@ -114,7 +114,7 @@ async def _remove(request: web.Request) -> web.StreamResponse:
         warnings=[_reworded(warning) for warning in plan.warnings] if plan else [],
         trouble=trouble,
         is_early=trouble is not None and NoticeCode.NOT_CAUGHT_UP.matches(trouble.hint),
-        has_secret=await face.library.identity.secret_on_disk(),
+        has_secret=await face.library.identity.has_secret_on_disk(),
     )
 
 

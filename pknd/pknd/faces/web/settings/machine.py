@@ -95,7 +95,7 @@ async def _show(
         login_risk=system.login_risk,
         has_usual_port=face.port == PAGE_PORT,
         no_login=no_login,
-        words_unseen=await services.library.identity.words_unseen(),
+        words_unseen=await services.library.identity.are_recovery_words_unseen(),
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
 

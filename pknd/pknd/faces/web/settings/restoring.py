@@ -31,7 +31,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _is_used(face: Face) -> bool:
     me = (await face.near()).me
-    return bool(me and me.items) or not await face.library.identity.awaits_name()
+    return bool(me and me.items) or not await face.library.identity.needs_name()
 
 
 async def _choose(request: web.Request) -> web.StreamResponse:

@@ -49,7 +49,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _choose(request: web.Request) -> web.StreamResponse:
     face, way = request.app[FACE], request.query.get("way", "")
-    if not await face.library.identity.awaits_name():
+    if not await face.library.identity.needs_name():
         return go_to("/")
     if way in ("team", "notes"):
         return _form(request, way, await _defaults(face))
@@ -75,7 +75,7 @@ async def _offer(request: web.Request) -> web.StreamResponse:
 
 
 async def _defaults(face: Face) -> dict[str, str]:
-    if not await face.library.identity.awaits_name():
+    if not await face.library.identity.needs_name():
         return {}
     return {"name": "", "login": "" if system.login_risk else "on"}
 
@@ -105,7 +105,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     typed = {name: field(fields, name).strip() for name in _FIELDS if name in fields}
-    if await face.library.identity.awaits_name():
+    if await face.library.identity.needs_name():
         typed.setdefault("name", "")
     if isinstance(upload := fields.get("file"), web.FileField):
         with upload.file as file:
@@ -137,11 +137,11 @@ async def _take_way(face: Face, way: str, typed: Mapping[str, str]) -> tuple[str
     if "name" in typed:
         # Before the rest, because a team lists people by the name that they have when they join.
         await face.social.settings.set("name", typed["name"])
-        await face.network.devices.keep_name()
+        await face.network.devices.save_default_name()
     if way == "notes":
         return "/write?to=private", []
     if way == "team":
-        return _team_address((await face.social.circles.new(typed["team"], CircleRequest())).name), []
+        return _team_address((await face.social.circles.create(typed["team"], CircleRequest())).name), []
     return ("/", []) if has_mailbox(link) else await _join(face, JoinRequest(link, yes="sure" in typed))
 
 

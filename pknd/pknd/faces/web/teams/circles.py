@@ -24,7 +24,7 @@ from pknd.faces.web.questions.listing import first_questions, needs_user
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
 from pknd.finding.news.people import describe_own_departure
-from pknd.social.trust.audiences import audience_label, circles_called
+from pknd.social.trust.audiences import audience_label, match_circles
 
 _RECENT = 8
 _MAX_NEWS = 200
@@ -71,7 +71,7 @@ async def _home(said: _Said, request: web.Request, name: str = "") -> web.Stream
     face = request.app[FACE]
     if not name and (answer := await _if_out(request)) is not None:
         return answer
-    circle = await face.social.circles.circle(name or request.query.get("name", ""), copies=False)
+    circle = await face.social.circles.circle(name or request.query.get("name", ""), count_copies=False)
     if other := face.pairs().get(circle.name):
         return go_to(f"/people/{other}")
     near = await face.speakers()
@@ -132,18 +132,20 @@ async def _if_out(request: web.Request) -> web.StreamResponse | None:
     """Say what happened, if the user was in the circle and has no offer to come back."""
     face, name = request.app[FACE], request.query.get("name", "")
     view = face.social.people.view
-    if not (left := circles_called(view.left, view, name)) or circles_called(view.circles, view, name):
+    if not (left := match_circles(view.left_circles, view, name)) or match_circles(view.circles, view, name):
         return None
     circle = left[0]
-    listed = (await face.social.circles.circles(counted=False)).circles
-    if any(one.name == name and (one.continuations or circle.id not in view.offered) for one in listed):
+    listed = (await face.social.circles.circles(with_counts=False)).circles
+    if any(
+        one.name == name and (one.continuations or circle.id not in view.joinable_circles) for one in listed
+    ):
         return None
     return face.render(
         request,
         "circle_left.html",
         name=name,
         departure=describe_own_departure(view, circle.id),
-        is_own_choice=circle.id in view.offered,
+        is_own_choice=circle.id in view.joinable_circles,
         is_listed=view.me in circle.people,
         has_admins=bool(circle.admins - {view.me}),
         team=audience_label(view, outer) if (outer := followed_team(circle)) else None,
@@ -214,16 +216,16 @@ async def _carry_out(face: Face, act: str, name: str, wanted: CircleRequest) -> 
         return circle
     if act in ("admin", "delete") and not wanted.yes:
         await _ask_first(face, act, name, wanted)
-    plain = {"delete": circles.delete, "unlink": circles.unlink}
+    plain = {"delete": circles.delete, "unlink": circles.revoke_links}
     with_request: dict[str, Callable[[str, CircleRequest], Awaitable[Circle]]] = {
-        "new": circles.new,
+        "new": circles.create,
         "add": circles.add,
         "remove": circles.remove,
-        "admin": circles.admin,
-        "accept": circles.accept,
+        "admin": circles.promote,
+        "accept": circles.accept_withheld,
         "join": circles.join,
         "leave": circles.leave,
-        "continue": circles.continue_,
+        "continue": circles.continue_circle,
     }
     return await (plain[act](name) if act in plain else with_request[act](name, wanted))
 

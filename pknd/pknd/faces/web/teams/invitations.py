@@ -41,7 +41,7 @@ def routes() -> list[web.RouteDef]:
 async def preview(request: web.Request, action: str, fields: Mapping[str, Any]) -> web.StreamResponse | None:
     """Show what the new friend will read, if anything, with a form that sends the fields on to `action`."""
     face = request.app[FACE]
-    if "previewed" in fields or not (readable := await face.social.people.readable()).items:
+    if "previewed" in fields or not (readable := await face.social.people.summarise_readable()).items:
         return None
     kept = {name: field(fields, name) for name in ("name", "lasts", "address")}
     return face.render(request, "readable.html", readable=readable, action=action, kept=kept)

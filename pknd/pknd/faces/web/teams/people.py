@@ -97,7 +97,9 @@ async def _meet(request: web.Request) -> web.StreamResponse:
     """Six words to read to each other, and what trust would let the person read."""
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
-    me, readable = await asyncio.gather(face.library.identity.identity(), face.social.people.readable())
+    me, readable = await asyncio.gather(
+        face.library.identity.identity(), face.social.people.summarise_readable()
+    )
     return face.render(
         request,
         "meet.html",

@@ -118,7 +118,7 @@ def merge_comment_matches(
                 db,
                 hit,
                 item_filter.now,
-                view.steps,
+                view.search_distances,
                 view.weights,
                 colleagues,
                 ratings,
@@ -187,7 +187,7 @@ def _read_comment_rows(
         return cast(Iterator[_Row], select_in(db, f"{_SELECT_VISIBLE_COMMENTS} rowid IN", list(scores)))
     rows = cast(
         Iterator[_Row],
-        select_in(db, f"{_SELECT_VISIBLE_COMMENTS} author IN", list(view.neighbours | view.former)),
+        select_in(db, f"{_SELECT_VISIBLE_COMMENTS} author IN", list(view.neighbours | view.former_contacts)),
     )
     return (row for row in rows if row[0] in scores)
 

@@ -139,7 +139,7 @@ class Matcher:
                 filters,
                 index=self.index,
                 ranker=lambda scored: ranker(scored=scored),
-                doubted=self.view.doubted if self.view else frozenset(),
+                doubted=self.view.doubted_authors if self.view else frozenset(),
                 limit=limit // 2 if rescore else limit,
             )
         hits = sorted(drop_original_files(db, hits, text_of), key=lambda hit: -hit.rank.score)
@@ -152,7 +152,7 @@ class Matcher:
         db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, parsed_query.query
         filters = replace(filters, leads=self.finds_leads)
         statistics = statistics_of(db, query, index, self.excluded)
-        doubted = view.doubted if view else frozenset()
+        doubted = view.doubted_authors if view else frozenset()
         ranker = partial(self._make_ranker(), statistics=statistics, wanted=filters, limit=limit)
         query_ranker = partial(ranker, query)
         hits, compound_hits = query_ranker(), {}
@@ -199,7 +199,7 @@ class Matcher:
         outsiders = OutsiderRanker(self.db, view, self.weights, self.finds_leads)
         return partial(
             ranker,
-            distances=view.steps,
+            distances=view.search_distances,
             weights=view.weights,
             colleagues=view.colleagues,
             outsiders=outsiders,
@@ -245,7 +245,7 @@ class MatcherFactory:
     ) -> Matcher:
         """Search all that the user has, with or without `leads`, and rank by trust and ratings too."""
         index_without_leads = partial(self.hidden_leads.index_without_leads, db, view)
-        excluded = self._exclusions.find_excluded(db, view.steps, withheld := self._withheld())
+        excluded = self._exclusions.find_excluded(db, view.search_distances, withheld := self._withheld())
         return Matcher(
             db,
             ExtendedIndex(db, index_without_leads) if leads else index_without_leads(),

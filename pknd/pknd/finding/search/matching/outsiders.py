@@ -26,23 +26,23 @@ class OutsiderRanker:
     def adjust_rank(self, rank: Rank, stored: StoredRecord, supplier: AuthorId | None = None) -> Rank:
         """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
         record, view = stored.record, self.view
-        if record.author in view.steps or record.audience in view.circles:
+        if record.author in view.search_distances or record.audience in view.circles:
             return rank
-        if supplier not in view.steps and (copy := copy_of(self.db, record.item_id)):
+        if supplier not in view.search_distances and (copy := copy_of(self.db, record.item_id)):
             supplier = copy.supplier if copy.author == record.author else None
-        if self.with_leads and supplier not in view.steps and not stored.scope:
+        if self.with_leads and supplier not in view.search_distances and not stored.scope:
             supplier = next(iter(view.leads.get(record.author, ())), None)
-        if supplier is not None and supplier in view.steps:
+        if supplier is not None and supplier in view.search_distances:
             return self.rank_by_supplier(rank, supplier)
-        is_known = record.author in view.known or is_introduced(self.db, stored.rowid)
+        is_known = record.author in view.known_people or is_introduced(self.db, stored.rowid)
         return rank if is_known else rank_as_passer_by(rank, self.weights)
 
     def rank_by_supplier(self, rank: Rank, supplier: AuthorId) -> Rank:
-        steps = self.view.steps[supplier]
+        steps = self.view.search_distances[supplier]
         return rank_by_supplier(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
 
     def strangers(self) -> tuple[AuthorId, ...]:
-        strangers = item_counts_by_author(self.db).keys() - self.view.known
+        strangers = item_counts_by_author(self.db).keys() - self.view.known_people
         return tuple(strangers - self.view.leads.keys() if self.with_leads else strangers)
 
 

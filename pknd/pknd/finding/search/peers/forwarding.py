@@ -115,7 +115,7 @@ class Forwarder:
             other
             for device, other in self._network.connections.items()
             if device != connection.peer.device
-            and other.peer.author in view.near
+            and other.peer.author in view.trust_network
             and seen_hash(device, ask.query_id) not in seen_hashes
         ]
         return sorted(

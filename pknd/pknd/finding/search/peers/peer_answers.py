@@ -95,7 +95,7 @@ class PeerHitMerger:
         obsolete_ids = find_obsolete_ids(
             db, (hit.record for hit in hits if hit.record.id not in stored_by_id)
         )
-        ratings = Ratings(db, view.steps, view.weights, now, view.colleagues)
+        ratings = Ratings(db, view.search_distances, view.weights, now, view.colleagues)
         outsiders = OutsiderRanker(db, view, weights := self._config.config.rank_weights)
         matches, scorer = {}, _Scorer(db, state, view)
         for hit in hits:
@@ -108,7 +108,9 @@ class PeerHitMerger:
                 continue
             if stored.rowid and is_searchable(state.text_of(db, stored)):
                 state.locally_searched.add(cid)
-            claim = None if cid in state.locally_searched or record.author in view.doubted else hit.detail
+            claim = (
+                None if cid in state.locally_searched or record.author in view.doubted_authors else hit.detail
+            )
             supplier = hit_source.supplier if (hit_source := state.hit_sources.get(cid)) else None
             if old_rank and supplier in view.neighbours:
                 adjusted_rank = outsiders.adjust_rank(old_rank, stored, supplier)
@@ -124,7 +126,7 @@ class PeerHitMerger:
                 db,
                 match,
                 now,
-                view.steps,
+                view.search_distances,
                 view.weights,
                 view.colleagues,
                 ratings,
@@ -188,7 +190,7 @@ class _Scorer:
 
     def _local_score(self, stored: StoredRecord, text_of: TextLoader) -> float | None:
         db, state, record = self._db, self._state, stored.record
-        scored_record = without_sketch(record) if record.author in self._view.doubted else record
+        scored_record = without_sketch(record) if record.author in self._view.doubted_authors else record
         stems = None if has_page(record) else _sketch_from_text(db, stored, state)
         query = state.multilingual_query or state.query
         score = text_score(scored_record, query, state.statistics, stems, web_page_stems(db, record))

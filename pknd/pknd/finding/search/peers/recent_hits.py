@@ -19,7 +19,7 @@ MAX_RECENT_HITS = 2000
 
 @value_class
 class HitSource:
-    """A public hit and the peer that gave it. `distance` is how far off its copy lies."""
+    """A public hit and the peer that gave it. `search_distances` is how far off its copy lies."""
 
     record: Record
     author_records: tuple[Record, ...]
@@ -53,7 +53,7 @@ def add_hit_sources(
 ) -> None:
     """Note the supplier of each public hit. A nearer one wins, and then one that holds the hit."""
     peer = connection.peer
-    distance = view.steps.get(peer.author, float("inf")), part.is_forwarded
+    distance = view.search_distances.get(peer.author, float("inf")), part.is_forwarded
     for hit in part.hits:
         record, known_source = hit.record, sources.get(hit.record.id)
         if (

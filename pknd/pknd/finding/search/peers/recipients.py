@@ -40,7 +40,7 @@ class Recipients:
             connection.peer.device: connection
             for connection in (() if scope is Scope.LOCAL else connections)
             if self._may_read(person := connection.peer.author)
-            and (scope is Scope.EVERYONE or person in view.near or person in view.asked_colleagues)
+            and (scope is Scope.EVERYONE or person in view.trust_network or person in view.queried_colleagues)
         }
 
     def likely_recipient_names(self, query_text: str) -> tuple[str, ...]:
@@ -48,7 +48,7 @@ class Recipients:
         return self._person_names(
             connection
             for connection in self.peers.values()
-            if connection.peer.author not in self._view.companions
+            if connection.peer.author not in self._view.circle_only_people
             or self._may_have_new_items(connection)
             or '"' in query_text
         )
@@ -64,14 +64,14 @@ class Recipients:
             PeerCandidate(
                 device,
                 author := connection.peer.author,
-                self._view.steps.get(author),
+                self._view.search_distances.get(author),
                 score_by_author.get(author, 0.0),
                 unknown=self._may_have_new_items(connection),
                 rtt_ms=connection.rtt_ms,
                 silences=int(not fan_out.is_worth_waiting_for(connection)),
                 confirms=author in confirming_authors,
                 knows_others=self._knows_others(connection),
-                colleague=author in self._view.companions,
+                colleague=author in self._view.circle_only_people,
             )
             for device, connection in self.peers.items()
         ]
@@ -81,7 +81,9 @@ class Recipients:
         view, answers = self._view, fan_out.final_parts
         asked = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
-        colleagues = (view.asked_colleagues | asked) & view.companions if self._readers is None else set()
+        colleagues = (
+            (view.queried_colleagues | asked) & view.circle_only_people if self._readers is None else set()
+        )
         with_nothing_new = {
             connection.peer.author
             for connection in self.peers.values()
@@ -93,8 +95,8 @@ class Recipients:
             forwarders=self._person_names(peer for peer, part in fan_out.parts if part.has_more),
             silent=self._person_names(fan_out.requests.keys() - answers.keys()),
             silent_behind=self._person_names(peer for peer, part in answers.items() if part.is_partial),
-            offline=tuple(sorted(map(view.called, filter(self._may_read, view.trusted - connected)))),
-            unasked=tuple(sorted(map(view.called, connected - asked - view.companions))),
+            offline=tuple(sorted(map(view.peer_label, filter(self._may_read, view.trusted - connected)))),
+            unasked=tuple(sorted(map(view.peer_label, connected - asked - view.circle_only_people))),
             unasked_behind=self._person_names(
                 peer for peer, part in answers.items() if part.is_cut_by_budget
             ),
@@ -114,9 +116,9 @@ class Recipients:
         people: set[AuthorId] = set()
         for audience in filter(view.readers, audiences):
             team = view.circles.get(audience)
-            if audience in view.pairs:
+            if audience in view.teams_of_two:
                 # A later member would read the team's past.
-                people |= view.readers(audience) & view.connected
+                people |= view.readers(audience) & view.team_of_two_people
             elif audience == TRUSTED:
                 groups.append(TRUSTED)
             elif team and view.me not in readers_of(team):
@@ -128,10 +130,10 @@ class Recipients:
         return tuple(
             circle_label(view, team)
             for team in (view.circles.values() if self._readers is None else ())
-            if view.asked_teams.get(team.id) is ask_setting
-            and team.id not in view.pairs
+            if view.queried_teams.get(team.id) is ask_setting
+            and team.id not in view.teams_of_two
             and not followed_team(team)
-            and not view.companions.isdisjoint(view.members(team.id))
+            and not view.circle_only_people.isdisjoint(view.members(team.id))
         )
 
     def _may_read(self, person: AuthorId) -> bool:
@@ -150,4 +152,6 @@ class Recipients:
         return not is_in_step or self._knows_others(connection)
 
     def _person_names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
-        return tuple(sorted(map(self._view.called, {connection.peer.author for connection in connections})))
+        return tuple(
+            sorted(map(self._view.peer_label, {connection.peer.author for connection in connections}))
+        )

@@ -116,7 +116,7 @@ def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
     if audience == TRUSTED and author == view.me != asker and asker not in view.trusted:
         return False
     # A stranger must not learn who the user's colleagues are.
-    return author == asker or author in (view.neighbours if asker in view.neighbours else view.near)
+    return author == asker or author in (view.neighbours if asker in view.neighbours else view.trust_network)
 
 
 def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:

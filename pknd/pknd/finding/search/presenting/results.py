@@ -136,7 +136,9 @@ class QueryState:
 
     def _group_hits(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
         stored_ids = {cid for cid, stored in self.records.items() if stored.rowid}
-        outdated_ids = outdated([stored.record for stored in self.records.values()], view.near, stored_ids)
+        outdated_ids = outdated(
+            [stored.record for stored in self.records.values()], view.trust_network, stored_ids
+        )
         hits, items = [], set[Cid]()
         for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
             if cid not in outdated_ids and rank.score > 0:
@@ -146,7 +148,7 @@ class QueryState:
                     if record.item_id in items:
                         continue
                     items.add(record.item_id)
-                trusted_record = without_sketch(record) if record.author in view.doubted else record
+                trusted_record = without_sketch(record) if record.author in view.doubted_authors else record
                 is_page = record.kind in ("page", "note") and record.audience in view.circles
                 hits.append(Ranked(trusted_record, rank.distance * rank.crowd, is_page))
         if request.each or len(hits) < 2:
@@ -289,7 +291,7 @@ class Presenter:
         ) and hit_source.record.author not in self.view.neighbours:
             author, name = hit_source.record.author, hit_source.claimed_name
             values["through"] = supplier_name(self.view, hit_source.supplier) or values["through"]
-            if name and author not in self.view.names and author not in self.view.known:
+            if name and author not in self.view.names and author not in self.view.known_people:
                 values |= {"author_name": name, "author_claimed": True}
         if devices := self.sources.get(cid):
             values["sources"] = tuple(

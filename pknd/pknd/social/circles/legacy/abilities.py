@@ -20,20 +20,26 @@ class Ability(IntEnum):
     DEVICES_OF_ANY_DATE = CORRECTED_ROSTERS = 7
 
 
-def lacks(agent: str | None, ability: Ability) -> bool:
+def lacks_ability(agent: str | None, ability: Ability) -> bool:
     """Tell whether a program is a release before an ability. An unknown program lacks none."""
     return (agent or "").startswith(tuple(f"pkn/0.{minor}." for minor in range(1, ability)))
 
 
-def lacking(db: sqlite3.Connection, people: Collection[AuthorId], ability: Ability) -> set[AuthorId]:
+def people_without_ability(
+    db: sqlite3.Connection, people: Collection[AuthorId], ability: Ability
+) -> set[AuthorId]:
     """Find the people who have a device that last connected without an ability."""
-    return {person for person, agent in known_agents(db) if person in people and lacks(agent, ability)}
+    return {
+        person
+        for person, agent in known_peer_versions(db)
+        if person in people and lacks_ability(agent, ability)
+    }
 
 
-def known_agents(db: sqlite3.Connection) -> list[tuple[AuthorId, str]]:
-    removed = removed_devices(db)
+def known_peer_versions(db: sqlite3.Connection) -> list[tuple[AuthorId, str]]:
+    removed_pairs = removed_devices(db)
     return [
         (peer.author, peer.version)
         for peer in peers(db)
-        if peer.author is not None and peer.version and (peer.author, peer.device) not in removed
+        if peer.author is not None and peer.version and (peer.author, peer.device) not in removed_pairs
     ]

@@ -14,57 +14,63 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import MAX_REFUSED_RECORDS
-from pknd.social.circles.legacy.abilities import Ability, known_agents, lacking
+from pknd.social.circles.legacy.abilities import Ability, known_peer_versions, people_without_ability
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import decode_stored
 
-WARNING_REFUSED = 2000
+REFUSAL_WARNING_THRESHOLD = 2000
 """Number of refused records that triggers a warning. About half the limit leaves time to update."""
 
 
 def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
     """List the members of the circle with this id who were last seen on an older release, or never seen."""
     members = view.members(circle)
-    unseen = members - {one for one, _ in known_agents(db)} - {view.me}
-    return sorted(unseen | lacking(db, members, Ability.ERASING))
+    unseen = members - {person for person, _ in known_peer_versions(db)} - {view.me}
+    return sorted(unseen | people_without_ability(db, members, Ability.ERASING))
 
 
-def warn_of_undoing(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
+def erasure_undo_warnings(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
     """Name the members whose pkn may know neither levels nor ended items."""
-    names = view.listed(
-        lacking(db, view.members(circle), Ability.LEVELS).union(older_members(db, view, circle))
+    names = view.join_names(
+        people_without_ability(db, view.members(circle), Ability.LEVELS).union(
+            older_members(db, view, circle)
+        )
     )
     warning = "members with a pkn older than 0.5 can bring the text back by an edit or an upload"
     return [f"{warning}; that may be {names}"] if names else []
 
 
-def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int | None:
+def remaining_erasures(db: sqlite3.Connection, view: PeopleView, circle: str) -> int | None:
     """Count how many more records of other people an admin can safely erase in a circle.
 
     Members with a pkn before 0.4 keep offering erased records, and too many such offers close a connection.
     Return None if the circle has no such members.
     """
-    refused = refused_counts(db, view, older_members(db, view, circle))
-    return max(0, MAX_REFUSED_RECORDS - max(refused.values())) if refused else None
+    counts = count_refused_records(db, view, older_members(db, view, circle))
+    return max(0, MAX_REFUSED_RECORDS - max(counts.values())) if counts else None
 
 
 def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
-    """Build an alert if members before pkn 0.4 keep at least `WARNING_REFUSED` erased records.
+    """Build an alert if members before pkn 0.4 keep at least `REFUSAL_WARNING_THRESHOLD` erased records.
 
     It warns before their connections fail, and explains the failure afterwards.
     """
     members = frozenset[AuthorId]().union(*map(view.members, view.circles))
-    counts = refused_counts(db, view, lacking(db, members, Ability.ERASING)) if members else {}
-    if not (people := [one for one, count in counts.items() if count >= WARNING_REFUSED]):
+    counts = (
+        count_refused_records(db, view, people_without_ability(db, members, Ability.ERASING))
+        if members
+        else {}
+    )
+    if not (people := [person for person, count in counts.items() if count >= REFUSAL_WARNING_THRESHOLD]):
         return []
     text = (
-        f"the older pkn of {view.listed(people)} keeps up to {max(counts.values()):,} records"
+        f"the older pkn of {view.join_names(people)} keeps up to {max(counts.values()):,} records"
         f" that admins erased, and cannot stay connected above {MAX_REFUSED_RECORDS:,}"
     )
     return [Alert("older-members", text, "ask them to update pkn")]
 
 
-def refused_counts(
+def count_refused_records(
     db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]
 ) -> dict[AuthorId, int]:
     """Count, for each of `people`, the records that admins erased in the circles shared with that person.
@@ -73,14 +79,14 @@ def refused_counts(
     The circles are added up, because one connection serves them all.
     """
     dropped = [
-        (circle.people, _dropped_by_admins(db, audience, circle.removers))
+        (circle.people, _count_admin_erasures(db, audience, circle.removers))
         for audience, circle in view.circles.items()
         if not circle.people.isdisjoint(people)
     ]
-    return {one: sum(count for members, count in dropped if one in members) for one in people}
+    return {person: sum(count for members, count in dropped if person in members) for person in people}
 
 
-def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
+def _count_admin_erasures(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
     """Count the records that `admins` erased in a circle.
 
     The count may be too high. The author of an erased record is unknown, so an admin's own count too.
@@ -88,8 +94,8 @@ def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[A
     query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
     drops = (
         read_drop(decode_stored(block))
-        for one in admins
-        for (block,) in db.execute(query, (DROP, one, circle))
+        for admin in admins
+        for (block,) in db.execute(query, (DROP, admin, circle))
     )
     # Older releases write no `owner`, and drop only their user's records.
     return len({cid for drop in drops if drop.owner is not None for cid in drop.record.replaces})

@@ -10,84 +10,101 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import MAX_MEMBERS, ROSTER_FIELD, NamedCircle, named_circles, seal_roster
 from pkn_protocol.teams.changes import Act, Add, Former, OldEpoch, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.social.circles.rosters import farewell_roster, next_number
+from pknd.social.circles.rosters import next_key_number, write_farewell_roster
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import epoch_of, rostered_circles, rosters
 
 
-def has_rosters(circle: AnyCircle) -> bool:
+def needs_legacy_rosters(circle: AnyCircle) -> bool:
     """Tell whether the circle's founder still writes the member lists that pkn 0.1 and 0.2 need."""
     return not circle.root and circle.owner in circle.people and len(circle.members) <= MAX_MEMBERS
 
 
-def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
+def epochs_missing_from_log(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
     """List a team's keys that appear in its old-format member lists but not in its log of changes."""
-    circle = _before_changes(db, team)
+    circle = _circle_before_conversion(db, team)
     if circle is None:
         return []
-    begun = circle.epochs.keys() - team.epochs.keys() - {act.tag for _, act in team.log.acts(OldEpoch)}
-    found = sorted((circle.epochs[tag], tag) for tag in begun)
-    return [OldEpoch(tag, number) for number, tag in found if number >= circle.last.start]
+    missing_tags = circle.epochs.keys() - team.epochs.keys() - {act.tag for _, act in team.log.acts(OldEpoch)}
+    numbered_tags = sorted((circle.epochs[tag], tag) for tag in missing_tags)
+    return [OldEpoch(tag, number) for number, tag in numbered_tags if number >= circle.last.start]
 
 
-def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
+def acts_missing_from_log(db: sqlite3.Connection, team: Team) -> list[Act]:
     """List the member changes that are in a team's old-format member lists but missing from its log."""
-    circle, epochs, log = _before_changes(db, team), unlisted_epochs(db, team), team.log
+    circle, epochs, log = _circle_before_conversion(db, team), epochs_missing_from_log(db, team), team.log
     if circle is None:
         return []
     # A removal shows as an unlisted epoch, or as a `former` after a second first change.
-    out = {act.person for one, act in log.acts(Former) if not (act.quit or log.is_void(one.id))}
-    out |= circle.former if epochs else set()
+    removed = {act.person for change, act in log.acts(Former) if not (act.quit or log.is_void(change.id))}
+    removed |= circle.former if epochs else set()
     return [
-        *(Remove(one) for one in sorted(out) if any(add.first is not None for _, add in log.seats(one))),
+        *(
+            Remove(person)
+            for person in sorted(removed)
+            if any(add.first is not None for _, add in log.seats(person))
+        ),
         *epochs,
         *(
-            Add(one, circle.names.get(one, ""), past=circle.has_past(one), first=circle.last.members[one])
-            for one in sorted(circle.members - team.people - team.former)
+            Add(
+                person,
+                circle.names.get(person, ""),
+                past=circle.has_past(person),
+                first=circle.last.members[person],
+            )
+            for person in sorted(circle.members - team.people - team.former)
         ),
     ]
 
 
-def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
+def is_legacy_roster_outdated(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
     """Tell whether the user must sign an updated member list for team members who run pkn 0.1 or 0.2."""
-    if team.owner != me or not has_rosters(team) or (circle := _rostered(db, team)) is None:
+    if team.owner != me or not needs_legacy_rosters(team) or (circle := _roster_circle(db, team)) is None:
         return False
     last = circle.last
     if last.changes is None:
         return True
     if last.changes not in team.log:
         return False
-    has_ended = last.tag in team.epochs and not team.log.may_write_under(team.epochs[last.tag])
-    gains_past = any(first > last.start and team.has_past(one) for one, first in last.members.items())
+    is_key_retired = last.tag in team.epochs and not team.log.may_write_under(team.epochs[last.tag])
+    gains_past = any(
+        first_key > last.start and team.has_past(person) for person, first_key in last.members.items()
+    )
     return (
-        has_ended
+        is_key_retired
         or gains_past
         or circle.people != team.people
         or not team.epochs.keys() <= circle.epochs.keys()
     )
 
 
-def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
+def write_legacy_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
     """Sign member lists in the old format, for circle members who run pkn 0.1 or 0.2."""
-    before, [head] = _rostered(db, team), team.log.heads  # The team's log must not be forked.
-    if before is None or team.writing_tag is None:
+    previous, [head] = _roster_circle(db, team), team.log.heads  # The team's log must not be forked.
+    if previous is None or team.writing_tag is None:
         return []
     tags = [
-        *(tag for tag in team.epochs if tag not in before.epochs and tag != team.writing_tag),
+        *(tag for tag in team.epochs if tag not in previous.epochs and tag != team.writing_tag),
         team.writing_tag,
     ]
-    numbers = {**{tag: number for number, tag in enumerate(tags, next_number(before))}, **before.epochs}
-    readable = {one: set(team.readable_by(one)) for one in team.members}
-    members = {
-        one: max(
-            [before.last.start, *(numbers[tag] + 1 for tag in numbers.keys() - may if not team.has_past(one))]
-        )
-        for one, may in readable.items()
+    numbers = {
+        **{tag: number for number, tag in enumerate(tags, next_key_number(previous))},
+        **previous.epochs,
     }
-    time = max(env.now(), before.last.time + 1)
-    membership = before.last.membership.changed(before.members, members, time)
-    grants = farewell_roster(db, env, before, members, membership, head)
+    tags_by_member = {person: set(team.readable_by(person)) for person in team.members}
+    members = {
+        person: max(
+            [
+                previous.last.start,
+                *(numbers[tag] + 1 for tag in numbers.keys() - readable_tags if not team.has_past(person)),
+            ]
+        )
+        for person, readable_tags in tags_by_member.items()
+    }
+    time = max(env.now(), previous.last.time + 1)
+    membership = previous.last.membership.changed(previous.members, members, time)
+    grants = write_farewell_roster(db, env, previous, members, membership, head)
     for epoch in filter(None, (epoch_of(db, tag) for tag in tags)):
         roster = seal_roster(
             team.name,
@@ -97,25 +114,27 @@ def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> l
             epoch=epoch.key,
             nonce=env.random_bytes(NONCE_BYTES),
             membership=membership,
-            start=before.last.start,
+            start=previous.last.start,
             changes=head,
         )
-        readers = [one for one, may in readable.items() if epoch.key.tag in may]
-        after = grants[-1].time + 1 if grants else time
+        readers = [
+            person for person, readable_tags in tags_by_member.items() if epoch.key.tag in readable_tags
+        ]
+        not_before = grants[-1].time + 1 if grants else time
         grants += sign_grants(
-            db, env, epoch.key, readers, earlier=[], extra={ROSTER_FIELD: roster}, not_before=after
+            db, env, epoch.key, readers, earlier=[], extra={ROSTER_FIELD: roster}, not_before=not_before
         )
     return grants
 
 
-def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
+def _circle_before_conversion(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
     """Load the single-owner circle that a team was converted from, or None if there is no such circle."""
-    circle = named_circles(one for one in rosters(db) if one.circle == team.id and not one.changes).get(
-        team.id
-    )
+    circle = named_circles(
+        roster for roster in rosters(db) if roster.circle == team.id and not roster.changes
+    ).get(team.id)
     start = min((act.number for _, act in team.log.acts(OldEpoch)), default=0)
-    return None if team.log.root or next_number(circle) <= start else circle
+    return None if team.log.root or next_key_number(circle) <= start else circle
 
 
-def _rostered(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
+def _roster_circle(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
     return rostered_circles(db).get(team.id)

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
-from pknd.social.circles.rosters import without, write_roster
+from pknd.social.circles.rosters import members_without, write_roster
 from pknd.social.trust.own_circles import write_grants
 from pknd.social.trust.view import read_view
 from pknd.storage.environment import Environment
@@ -18,11 +18,11 @@ from pknd.storage.store.social.own_settings import undo_void_settings
 from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_DEVICE_REMOVALS = 5
-"""Limit on the key rotations that one other person's removed devices cause within `REMOVALS_MS`."""
-REMOVALS_MS = 30 * 24 * 3_600_000
+"""Limit on the key rotations that one other person's removed devices cause within `REMOVAL_WINDOW_MS`."""
+REMOVAL_WINDOW_MS = 30 * 24 * 3_600_000
 
 
-def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
+def devices_needing_rotation(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
     """List the removed devices that may still know a circle's current key."""
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:
@@ -33,7 +33,7 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
         " SELECT author FROM device_retraction WHERE author <> ? AND renewed > max(0, ?)"
         " GROUP BY author HAVING count(DISTINCT device) >= ?"
         ") GROUP BY author, device HAVING NOT max(renewed)",
-        (me, env.now() - REMOVALS_MS, MAX_DEVICE_REMOVALS),
+        (me, env.now() - REMOVAL_WINDOW_MS, MAX_DEVICE_REMOVALS),
     )
     # Wait for all records of the removal of the user's own device, or a thief could choose the readers.
     return [
@@ -43,31 +43,34 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
     ]
 
 
-def renew_circles(
+def rotate_circle_keys(
     db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
 ) -> list[Record]:
     """Replace the keys of the user's circles that a removed device may know. Return the records to send.
 
     `intruders` maps circle ids to people whom a thief added with that device. They are removed too.
     """
-    due = renewals_due(db, env)
+    removed_devices = devices_needing_rotation(db, env)
     db.executemany(
         "UPDATE device_retraction SET renewed = ? WHERE author = ? AND device = ?",
-        [(env.now(), *one) for one in due],
+        [(env.now(), *removal) for removal in removed_devices],
     )
     undo_void_settings(db, env.keys.author, now=env.now())
     # Quotas play no part here.
     view = read_view(db, env.keys.author, max_disk=0, now=env.now())
-    robbed = {author for author, _ in due}
+    device_owners = {author for author, _ in removed_devices}
     grants: list[Record] = []
     for circle in circles_of(db, view.me):
-        if robbed.isdisjoint({view.me, *view.readers(circle)}):
+        if device_owners.isdisjoint({view.me, *view.readers(circle)}):
             continue
         end_epoch(db, view.me, circle)
-        if circle in view.circles and (named := owned_roster_circles(db, view.me).get(circle)) is not None:
+        if (
+            circle in view.circles
+            and (roster_circle := owned_roster_circles(db, view.me).get(circle)) is not None
+        ):
             # `intruders` maps a circle's id to people to remove in the same step.
-            members = without(named, (intruders or {}).get(circle, ()))
-            grants += write_roster(db, env, named.name, members, begin=True)
+            members = members_without(roster_circle, (intruders or {}).get(circle, ()))
+            grants += write_roster(db, env, roster_circle.name, members, new_key=True)
         elif name_in(circle) is None:
             grants += write_grants(db, env, circle, view.readers(circle))
     return grants

@@ -17,35 +17,35 @@ _MAX_ALERTS = 5
 """Maximum number of rejoin requests per circle in the status report. The circle's details list them all."""
 
 
-def needs_admin(circle: AnyCircle, person: AuthorId) -> bool:
+def needs_admin_to_rejoin(circle: AnyCircle, person: AuthorId) -> bool:
     """Tell whether a person is a former member, who needs an admin to rejoin and cannot use an invitation."""
     # The guest of a removed admin never was one, unless an admin has removed them too.
     return person in circle.former and not (person in circle.never_seated and person in circle.voided)
 
 
-def note_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> None:
-    RETURN_REQUEST.of(circle.id, person).put(db, _absence(circle, person))
+def save_rejoin_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> None:
+    RETURN_REQUEST.of(circle.id, person).put(db, _removal_marker(circle, person))
 
 
-def has_asked(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
+def has_asked_to_rejoin(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
     """Tell whether this machine has ever received a person's request to rejoin the circle."""
     return RETURN_REQUEST.of(circle.id, person).exists(db)
 
 
-def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> list[AuthorId]:
+def people_asking_to_rejoin(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> list[AuthorId]:
     """List the former members whose requests to rejoin await the user's answer as an admin."""
     if view.me not in circle.admins or circle.id not in view.circles:
         return []
     # Few of the former members have ever asked.
-    asked = RETURN_REQUEST.of(circle.id, "").members(db)
+    requests = RETURN_REQUEST.of(circle.id, "").members(db)
     return [
-        one
-        for one in sorted(one for one in circle.former - view.blocked if one.hex() in asked)
-        if asked[one.hex()] == _absence(circle, one)
+        person
+        for person in sorted(person for person in circle.former - view.blocked if person.hex() in requests)
+        if requests[person.hex()] == _removal_marker(circle, person)
     ]
 
 
-def return_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
+def rejoin_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
     return [
         Alert(
             "circle-return",
@@ -54,11 +54,11 @@ def return_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
         )
         for circle in view.circles.values()
         for name in [circle_label(view, circle)]
-        for person in returning(db, view, circle)[:_MAX_ALERTS]
+        for person in people_asking_to_rejoin(db, view, circle)[:_MAX_ALERTS]
     ]
 
 
-def _absence(circle: AnyCircle, person: AuthorId) -> bytes:
+def _removal_marker(circle: AnyCircle, person: AuthorId) -> bytes:
     """Return a value that identifies a person's latest removal from a circle.
 
     It is saved with their request to rejoin. If any admin removes them again, the value changes, and that
