@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from pknd.storage.store.store import Store
-from pknd.transfer.folders.own_thread import in_own_thread
+from pknd.transfer.folders.own_thread import run_in_own_thread
 from tests.support import inside_node, settling
 from tests.support.harness import running
 from tests.support.inside import Inside
@@ -37,7 +37,7 @@ async def test_the_clock_does_not_jump_while_a_thread_works(way: str, tmp_path: 
     store, released = Store.open(tmp_path), threading.Event()
     ways: dict[str, Callable[[], Awaitable[bool]]] = {
         "pool": lambda: asyncio.to_thread(released.wait),
-        "own thread": lambda: in_own_thread(released.wait),
+        "own thread": lambda: run_in_own_thread(released.wait),
         "read": lambda: store.read(lambda _: released.wait()),
         "write": lambda: store.write(lambda _: released.wait()),
     }

@@ -34,7 +34,7 @@ class Garden:
         raise AssertionError
 
     async def state(self) -> FollowedFolder:
-        [found] = (await self.one.daemon.transfer.folders.listed()).folders
+        [found] = (await self.one.daemon.transfer.folders.list_folders()).folders
         return found
 
     async def items(self) -> dict[str, ItemSummary]:

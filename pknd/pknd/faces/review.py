@@ -93,9 +93,9 @@ class SharingReview:
         for device in (await services.network.devices.devices()).devices:
             if not device.this and device.removed is None:
                 yield ReviewEntry("device", device.id, f"{device.name} {device.id[:8]}".strip())
-        for folder in await services.transfer.folders.to_review():
+        for folder in await services.transfer.folders.list_for_review():
             yield folder
-        for feed in (await services.transfer.own_feeds.served()).feeds:
+        for feed in (await services.transfer.own_feeds.list_served()).feeds:
             text = f"number {feed.number}, with pages for {feed.choice.audience}"
             yield ReviewEntry("feed", str(feed.number), text)
         for one in (await services.network.invitations.list_invitations()).invitations:

@@ -85,7 +85,7 @@ class FacesWing:
         report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
         report.add_check(network.directory.alerts)
-        report.add_check(transfer.folders.alerts)
+        report.add_check(transfer.folders.list_alerts)
         report.add_check(network.port_mapper.alerts)
         report.add_check(self.newer_releases.alerts)
 

@@ -16,16 +16,16 @@ from pknd.network.wiring import NetworkWing
 from pknd.social.wiring import SocialWing
 from pknd.storage.wiring import StorageWing
 from pknd.transfer.exporting.bundle_in import BundleImport
-from pknd.transfer.exporting.exports import Exports
+from pknd.transfer.exporting.exports import ExportService
 from pknd.transfer.exporting.feed_writer import FeedWriter
 from pknd.transfer.exporting.own_feeds import OwnFeeds
-from pknd.transfer.feeds.enclosures import Enclosures
-from pknd.transfer.feeds.refresher import Refresher
+from pknd.transfer.feeds.enclosures import EnclosureDownloader
+from pknd.transfer.feeds.refresher import FeedRefresher
 from pknd.transfer.feeds.service import FeedService
-from pknd.transfer.folders.service import Folders
+from pknd.transfer.folders.service import FollowedFolderService
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.uploaded import UploadFolders
-from pknd.transfer.work import LongWork
+from pknd.transfer.work import LongOperations
 
 
 class TransferWing:
@@ -36,32 +36,34 @@ class TransferWing:
         network: NetworkWing,
         library: LibraryWing,
         finding: FindingWing,
-        site: Callable[[], Awaitable[str]],
+        start_site: Callable[[], Awaitable[str]],
     ) -> None:
         env, config, people, publisher = storage.env, storage.config, social.people, library.publisher
         self.feed_reader = FeedReader()
-        self.refresher = refresher = Refresher(
-            env, config, publisher, library.http, self.feed_reader, online=has_network
+        self.refresher = refresher = FeedRefresher(
+            env, config, publisher, library.http, self.feed_reader, is_online=has_network
         )
         self.feeds = FeedService(
             env,
             refresher,
             self.feed_reader,
             library.items.deleting,
-            Enclosures(env, publisher, library.http),
+            EnclosureDownloader(env, publisher, library.http),
             finding.news,
         )
         importer = Importer(env, publisher, config)
-        self.folders = Folders(env, importer, config)
+        self.folders = FollowedFolderService(env, importer, config)
         bundles = BundleImport(
             env,
             people,
-            take=network.sync.ingest_bundle,
+            ingest=network.sync.ingest_bundle,
             has_room=network.retention.has_room,
         )
-        self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher))
-        self.exports = Exports(env, people, library.items.contents)
-        self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, finding.queries), site)
+        self.work = LongOperations(
+            env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher)
+        )
+        self.exports = ExportService(env, people, library.items.contents)
+        self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, finding.queries), start_site)
         self.loops: dict[str, Loop] = {
             "feeds": partial(refresher.run, network.caught_up_with_devices),
             "folders": self.folders.run,

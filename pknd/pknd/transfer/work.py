@@ -25,11 +25,11 @@ from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_in import BundleImport, is_bundle
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.left_behind import tell_too_wide
+from pknd.transfer.importing.left_behind import report_overshared_items
 from pknd.transfer.importing.uploaded import UploadFolders
 
 
-class LongWork:
+class LongOperations:
     def __init__(
         self,
         env: Environment,
@@ -49,53 +49,59 @@ class LongWork:
     async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import bundles, then files and folders. Lists of feeds (OPML) are followed, not kept as files."""
         unread: dict[Path, OSError] = {}
-        found = await asyncio.to_thread(_select, request.paths, is_bundle, unread)
-        done: list[ImportedBundle] = []
-        for path in found:
+        bundle_paths = await asyncio.to_thread(_select_files, request.paths, is_bundle, unread)
+        imported_bundles: list[ImportedBundle] = []
+        for path in bundle_paths:
             if request.dry_run:
-                done.append(ImportedBundle(path, "", 0, 0, 0, {}))
+                imported_bundles.append(ImportedBundle(path, "", 0, 0, 0, {}))
                 continue
             async with aclosing(self._bundles.run(Path(path))) as parts:
                 async for part in parts:
                     if isinstance(part, Progress):
                         yield part
                     else:
-                        done.append(part)
-        request = replace(request, paths=tuple(path for path in request.paths if path not in found))
+                        imported_bundles.append(part)
+        request = replace(request, paths=tuple(path for path in request.paths if path not in bundle_paths))
         if not request.paths:
-            yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(done))
+            yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(imported_bundles))
             return
-        lists = await asyncio.to_thread(_select, request.paths, is_feed_list, unread)
-        request = replace(request, paths=tuple(path for path in request.paths if path not in lists))
-        async with aclosing(self._importer.run(request, unread=unread)) as steps:
+        feed_lists = await asyncio.to_thread(_select_files, request.paths, is_feed_list, unread)
+        request = replace(request, paths=tuple(path for path in request.paths if path not in feed_lists))
+        async with aclosing(self._importer.run(request, unreadable_paths=unread)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
-                    told = await tell_too_wide(self._env.store, step, request.paths, self._importer.people)
-                    summary = await self._with_feeds(told, lists)
-                    yield replace(summary, bundles=tuple(done))
+                    completed_summary = await report_overshared_items(
+                        self._env.store, step, request.paths, self._importer.people
+                    )
+                    summary = await self._follow_feed_lists(completed_summary, feed_lists)
+                    yield replace(summary, bundles=tuple(imported_bundles))
                 else:
                     yield step
 
-    async def _with_feeds(self, summary: ImportSummary, lists: Sequence[str]) -> ImportSummary:
-        for path in lists:
-            number = await self._feeds.count_new(Path(path))
+    async def _follow_feed_lists(self, summary: ImportSummary, feed_lists: Sequence[str]) -> ImportSummary:
+        for path in feed_lists:
+            new_feeds = await self._feeds.count_new(Path(path))
             if not summary.dry_run:
                 await self._feeds.add(AddFeedRequest(path=path))
-            found = FoundExport(path, "List of feeds", "new feed", number)
-            summary = replace(summary, feeds=summary.feeds + number, exports=(*summary.exports, found))
+            found_export = FoundExport(path, "List of feeds", "new feed", new_feeds)
+            summary = replace(
+                summary, feeds=summary.feeds + new_feeds, exports=(*summary.exports, found_export)
+            )
         return summary
 
     def verify(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
         return self._verifier.run(request)
 
 
-def _select(paths: Sequence[str], test: Callable[[Path], bool], unread: dict[Path, OSError]) -> list[str]:
+def _select_files(
+    paths: Sequence[str], predicate: Callable[[Path], bool], unread: dict[Path, OSError]
+) -> list[str]:
     """Select the files that pass a test, and note those that it cannot read; blocking."""
-    found = []
+    selected = []
     for name in dict.fromkeys(paths):
         try:
-            if Path(name).is_file() and test(Path(name)):
-                found.append(name)
+            if Path(name).is_file() and predicate(Path(name)):
+                selected.append(name)
         except OSError as error:
             unread[canonical_path(Path(name))] = error
-    return found
+    return selected

@@ -32,7 +32,7 @@ def feed(count: int) -> bytes:
 
 async def entries(machine: Inside) -> dict[str, str]:
     """Map titles to items, and check that no list has an entry twice."""
-    found = (await machine.daemon.transfer.feeds.entries(EntryFilter())).entries
+    found = (await machine.daemon.transfer.feeds.list_entries(EntryFilter())).entries
     items = {one.item.title: one.item.item for one in found}
     listed = (await machine.daemon.library.items.list_items(ListFilter())).items
     assert sorted(one.item for one in listed) == sorted(items.values()) and len(found) == len(items)
@@ -94,7 +94,7 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
                 await desk.daemon.transfer.feeds.remove("Wind", entries=True)
                 await settle()
                 for one in (desk.daemon, laptop.daemon):
-                    assert not (await one.transfer.feeds.feeds()).feeds
+                    assert not (await one.transfer.feeds.list_feeds()).feeds
                     [left] = (await one.library.items.list_items(ListFilter())).items
                     assert (left.title, left.feed) == ("Entry 3", "Wind")
 
@@ -107,7 +107,7 @@ async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) ->
         await news.mark_seen(found.upto, entries=[line.item.item for line in found.lines])
         await news.mark_seen(found.upto)
         assert [(await news.news(limit=50, bundled=how)).total for how in (True, False)] == [0, 11]
-        listed = (await feeds.entries(EntryFilter("Wind", limit=3))).entries
+        listed = (await feeds.list_entries(EntryFilter("Wind", limit=3))).entries
         assert [one.unread for one in listed] == [False, True, True]
         left = await feeds.mark_seen(SeenEntries(items=tuple(one.item.item for one in listed)))
         assert left.feeds[0].unread == 9
@@ -136,5 +136,5 @@ async def test_an_upgrade_keeps_articles_and_entries(tmp_path: Path, release: st
                 for one in (anna, other):
                     await refreshed(one)
                     assert (await seen(one, item)).page_text == text and "syzygy" in text
-                    assert (await one.transfer.feeds.entries(EntryFilter())).total == 3
+                    assert (await one.transfer.feeds.list_entries(EntryFilter())).total == 3
                     assert len((await one.library.items.list_items(ListFilter())).items) == 4

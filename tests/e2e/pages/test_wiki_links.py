@@ -214,7 +214,7 @@ async def test_embedded_notes(anna: Inside, browser: Browser, tmp_path: Path) ->
     assert "eighth" in page and "Only for trusted people" in page
     preview = (await browser.send("/preview", text=text, item=whole))[1]
     assert "may not be able to open" in preview
-    async for _ in anna.daemon.transfer.exports.site(SiteRequest(str(tmp_path / "site"))):
+    async for _ in anna.daemon.transfer.exports.export_site(SiteRequest(str(tmp_path / "site"))):
         pass
     files = {
         one.name: one.read_text(encoding="utf-8") for one in (tmp_path / "site").rglob("*.*") if one.is_file()

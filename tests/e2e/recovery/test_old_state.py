@@ -67,7 +67,9 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             await meet(anna, bruno)
             await settle()
             assert "Leek" in readable(anna)
-            assert [one.state for one in (await anna.daemon.transfer.folders.listed()).folders] == [PAUSED]
+            assert [one.state for one in (await anna.daemon.transfer.folders.list_folders()).folders] == [
+                PAUSED
+            ]
             address, enter, secret = (await anna.daemon.faces.browser.open()).partition("/enter/")
             browser = Browser(session, address)
             assert "Bruno" not in (await browser.get("/write"))[1]

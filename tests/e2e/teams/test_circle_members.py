@@ -138,7 +138,7 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         await settle()
         assert titles(anna) == titles(bruno) == titles(chiara) == {"Inside", "Outside", "Our plan"}
         await note(anna, "For friends")
-        feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.finding.queries).choose(
+        feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.finding.queries).select_items(
             FeedChoice(audience="Garden", everybody=True)
         )
         assert {one.title for one in feed.items} == {"Inside", "Outside", "Our plan"}

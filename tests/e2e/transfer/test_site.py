@@ -13,9 +13,9 @@ from playwright.sync_api import Browser
 from pkn_protocol.control.exporting import SiteRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.transfer.exporting.exports import Exports
-from pknd.transfer.exporting.layout import Exported
-from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path
+from pknd.transfer.exporting.exports import ExportService
+from pknd.transfer.exporting.layout import ExportedItem
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, content_file_path
 from pknd.transfer.exporting.site.web_pages import ENTRIES_PER_LIST
 from tests.support.chromium import chromium as chromium
 from tests.support.feeds import BASE, read
@@ -67,7 +67,7 @@ def test_links_reach_all_public_items_and_nothing_else(ann: InsideNode, tmp_path
     assert [
         word for word in (b"quokka", b"wombat", b"ocelot", b"therapy") if word in everything(tmp_path)
     ] == []
-    for name in ("index.html", SEARCH_INDEX):
+    for name in ("index.html", SEARCH_INDEX_FILE):
         assert "See Föhn, more." in (tmp_path / name).read_text()
     feed = (tmp_path / "feed.xml").read_bytes()
     assert {"Dunes", "Föhn"} <= {entry.title for entry in read(feed).entries}
@@ -92,12 +92,12 @@ async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) 
     site, cem = tmp_path / "site", Inside("Cem", tmp_path)
     async with cem.running() as daemon:
         await daemon.library.items.publish(PublishRequest(text="# Kelp\n\nIt grows.", audience="public"))
-        exports = Exports(cem.env, daemon.social.people, daemon.library.items.contents)
-        steps = exports.site(SiteRequest(str(site)))
+        exports = ExportService(cem.env, daemon.social.people, daemon.library.items.contents)
+        steps = exports.export_site(SiteRequest(str(site)))
         await anext(steps)
         await steps.aclose()
         assert b"kelp" in everything(site)
-        async for _ in exports.site(SiteRequest(str(site), tags=("other",))):
+        async for _ in exports.export_site(SiteRequest(str(site), tags=("other",))):
             pass
     assert b"kelp" not in everything(site)
 
@@ -151,7 +151,7 @@ def test_private_notes_are_not_exported_into_a_site(ann: InsideNode, tmp_path: P
 
 
 def test_a_drawing_of_others_does_not_run_however_its_type_is_spelled() -> None:
-    drawing = Exported(
+    drawing = ExportedItem(
         1, Cid(b""), AuthorId(b""), AuthorId(b""), 0, "X", None, "image/svg+XML", path="items/x.html"
     )
-    assert file_path(drawing, own=False) == "files/x.bin"
+    assert content_file_path(drawing, is_own=False) == "files/x.bin"

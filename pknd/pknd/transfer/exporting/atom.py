@@ -9,9 +9,9 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 from pkn_protocol.values import value_class
 from pknd.formats.xml_text import xml_text
 
-_SPACE = "http://www.w3.org/2005/Atom"
-_LANG = "{http://www.w3.org/XML/1998/namespace}lang"
-_LATEST_MS = 253_402_300_799_000
+_ATOM_NAMESPACE = "http://www.w3.org/2005/Atom"
+_LANG_ATTRIBUTE = "{http://www.w3.org/XML/1998/namespace}lang"
+_MAX_TIME_MS = 253_402_300_799_000
 
 
 @value_class
@@ -55,55 +55,57 @@ class AtomFeed:
     site: str | None = None
 
 
-def atom_text(feed: AtomFeed, *, now: int) -> bytes:
+def render_atom(feed: AtomFeed, *, now: int) -> bytes:
     """Write a feed; an empty one has been updated at `now` (ms)."""
-    root = Element("feed", xmlns=_SPACE)
-    _add(root, "id", feed.id)
-    _add(root, "title", feed.title)
-    _add(root, "updated", timestamp(max((one.updated for one in feed.entries), default=now)))
-    _add(SubElement(root, "author"), "name", feed.author or "Unknown")
-    _links(root, [("self", feed.url), ("alternate", feed.site)])
-    for one in feed.entries:
-        _entry(SubElement(root, "entry"), one)
+    root = Element("feed", xmlns=_ATOM_NAMESPACE)
+    _add_element(root, "id", feed.id)
+    _add_element(root, "title", feed.title)
+    _add_element(
+        root, "updated", format_timestamp(max((entry.updated for entry in feed.entries), default=now))
+    )
+    _add_element(SubElement(root, "author"), "name", feed.author or "Unknown")
+    _add_links(root, [("self", feed.url), ("alternate", feed.site)])
+    for entry in feed.entries:
+        _fill_entry(SubElement(root, "entry"), entry)
     indent(root)
     return bytes(tostring(root, "utf-8", xml_declaration=True)) + b"\n"
 
 
-def _entry(entry: Element, one: AtomEntry) -> None:
-    if one.lang:
-        entry.set(_LANG, one.lang)
-    _add(entry, "id", one.id)
-    _add(entry, "title", one.title or "Untitled")
-    _add(entry, "updated", timestamp(one.updated))
-    _add(entry, "published", timestamp(one.published))
-    author = SubElement(entry, "author")
-    _add(author, "name", one.author or "Unknown")
-    if one.uri:
-        _add(author, "uri", one.uri)
-    for tag in one.tags:
-        SubElement(entry, "category", term=xml_text(tag))
-    _links(entry, [("alternate", one.url)])
-    for media in one.media:
-        about = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
-        SubElement(entry, "link", {**about, "href": xml_text(media.url)})
+def _fill_entry(element: Element, entry: AtomEntry) -> None:
+    if entry.lang:
+        element.set(_LANG_ATTRIBUTE, entry.lang)
+    _add_element(element, "id", entry.id)
+    _add_element(element, "title", entry.title or "Untitled")
+    _add_element(element, "updated", format_timestamp(entry.updated))
+    _add_element(element, "published", format_timestamp(entry.published))
+    author = SubElement(element, "author")
+    _add_element(author, "name", entry.author or "Unknown")
+    if entry.uri:
+        _add_element(author, "uri", entry.uri)
+    for tag in entry.tags:
+        SubElement(element, "category", term=xml_text(tag))
+    _add_links(element, [("alternate", entry.url)])
+    for media in entry.media:
+        attributes = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
+        SubElement(element, "link", {**attributes, "href": xml_text(media.url)})
     # Whoever has neither a web page nor a text to lead to must have a text (4.1.2), even an empty one.
-    if one.summary:
-        _add(entry, "summary", one.summary)
-    _add(entry, "content", one.html, type="html")
+    if entry.summary:
+        _add_element(element, "summary", entry.summary)
+    _add_element(element, "content", entry.html, type="html")
 
 
-def _links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None:
+def _add_links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None:
     for rel, address in links:
         if address:
             SubElement(parent, "link", rel=rel, href=xml_text(address))
 
 
-def _add(parent: Element, name: str, text: str, **attributes: str) -> None:
+def _add_element(parent: Element, name: str, text: str, **attributes: str) -> None:
     SubElement(parent, name, attributes).text = xml_text(text)
 
 
-def timestamp(time: int) -> str:
+def format_timestamp(time: int) -> str:
     """Write ms since 1970 as RFC 3339, which ends with the year 9999."""
     # Windows converts no timestamp before 1970 or after 3000.
-    moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=min(time, _LATEST_MS))
+    moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=min(time, _MAX_TIME_MS))
     return moment.isoformat(timespec="seconds")

@@ -27,12 +27,12 @@ from pknd.storage.environment import Environment
 
 _BATCH_BYTES, _BATCH_SECTIONS = 8 * 1024 * 1024, 1000
 _HEAD_BYTES = 64
-_INVALID = "no valid record"
-_SPOILED = "a block with another digest than its name says"
-_UNKNOWN_DEVICE = "signed by a device that is not known"
-_RETRACTED = "retracted"
+_INVALID_REASON = "no valid record"
+_BAD_DIGEST_REASON = "a block with another digest than its name says"
+_UNKNOWN_DEVICE_REASON = "signed by a device that is not known"
+_RETRACTED_REASON = "retracted"
 
-Take = Callable[[Sequence[bytes], AuthorId], Awaitable[IngestResult]]
+IngestRecords = Callable[[Sequence[bytes], AuthorId], Awaitable[IngestResult]]
 
 
 @dataclass(slots=True)
@@ -41,13 +41,13 @@ class _Batch:
 
     records: list[bytes] = field(default_factory=list)
     contents: list[Section] = field(default_factory=list)
-    spoiled: int = 0
+    bad_digests: int = 0
     damage: str | None = None
     is_last: bool = False
 
 
 class BundleImport:
-    """`take` stores records by the rules for peers, and `arrived` is told what was new. `has_room` tells
+    """`ingest` stores records by the rules for peers, and `arrived` is told what was new. `has_room` tells
     whether there is room for others' contents."""
 
     def __init__(
@@ -55,12 +55,12 @@ class BundleImport:
         env: Environment,
         people: CurrentView,
         *,
-        take: Take,
+        ingest: IngestRecords,
         has_room: Callable[[], Awaitable[bool]],
     ) -> None:
         self._env = env
         self._people = people
-        self._take = take
+        self._ingest = ingest
         self._has_room = has_room
 
     async def run(self, path: Path) -> AsyncGenerator[Progress | ImportedBundle, None]:
@@ -72,21 +72,21 @@ class BundleImport:
         file = await asyncio.to_thread(path.open, "rb")
         try:
             size = (await asyncio.to_thread(path.stat)).st_size
-            reader, damage = await asyncio.to_thread(_opened, file.read)
+            reader, damage = await asyncio.to_thread(_open_archive, file.read)
             sections = iter(()) if reader is None else reader.sections()
             is_first, is_last = True, reader is None
             while reader is not None and not is_last:
-                batch = await asyncio.to_thread(_next_batch, sections)
+                batch = await asyncio.to_thread(_read_batch, sections)
                 damage, is_last = batch.damage, batch.is_last
-                refused[_SPOILED] += batch.spoiled
+                refused[_BAD_DIGEST_REASON] += batch.bad_digests
                 if is_first:
-                    packer, is_first = _packer(batch.records, reader.roots) or packer, False
+                    packer, is_first = _find_packer(batch.records, reader.roots) or packer, False
                 if batch.records:
-                    for taken, given in await self._take_all(batch.records, packer):
-                        new += len(taken.added)
-                        known += len(taken.known)
-                        _count_refused(refused, taken, given)
-                        await contents.expect([*(one.id for one in taken.added), *taken.known])
+                    for result, record_count in await self._ingest_with_retry(batch.records, packer):
+                        new += len(result.added)
+                        known += len(result.known)
+                        _count_refused(refused, result, record_count)
+                        await contents.expect([*(record.id for record in result.added), *result.known])
                 if batch.contents:
                     rows, without_room = await contents.store_blocks(
                         batch.contents, has_room=await self._has_room()
@@ -107,15 +107,20 @@ class BundleImport:
             left_out,
         )
 
-    async def _take_all(self, records: Sequence[bytes], packer: AuthorId) -> list[tuple[IngestResult, int]]:
+    async def _ingest_with_retry(
+        self, records: Sequence[bytes], packer: AuthorId
+    ) -> list[tuple[IngestResult, int]]:
         """Store records; those whose author or key became known by them are given once more. Return what
         became of them, with the number of each part."""
-        taken = await self._take(records, packer)
-        if not (taken.people_changed and taken.refused):
-            return [(taken, len(records))]
-        passed = {*taken.refused.pop(NOT_WANTED, ()), *taken.refused.pop(SEALED_FOR_OTHERS, ())}
-        again = [block for block in records if dag_cbor_cid(block) in passed]
-        return [(taken, len(records) - len(again)), (await self._take(again, packer), len(again))]
+        result = await self._ingest(records, packer)
+        if not (result.people_changed and result.refused):
+            return [(result, len(records))]
+        refused_ids = {*result.refused.pop(NOT_WANTED, ()), *result.refused.pop(SEALED_FOR_OTHERS, ())}
+        retry_blocks = [block for block in records if dag_cbor_cid(block) in refused_ids]
+        return [
+            (result, len(records) - len(retry_blocks)),
+            (await self._ingest(retry_blocks, packer), len(retry_blocks)),
+        ]
 
 
 def is_bundle(path: Path) -> bool:
@@ -124,14 +129,14 @@ def is_bundle(path: Path) -> bool:
         return is_archive(file.read(_HEAD_BYTES))
 
 
-def _opened(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, str | None]:
+def _open_archive(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, str | None]:
     try:
         return ArchiveReader(read), None
     except BadArchive as error:
         return None, str(error)
 
 
-def _next_batch(sections: Iterator[Section]) -> _Batch:
+def _read_batch(sections: Iterator[Section]) -> _Batch:
     """Read some blocks and check their digests; blocking."""
     batch, size = _Batch(), 0
     try:
@@ -141,7 +146,7 @@ def _next_batch(sections: Iterator[Section]) -> _Batch:
                 batch.is_last = True
                 break
             if not section.is_valid:
-                batch.spoiled += 1
+                batch.bad_digests += 1
             elif is_record_cid(section.cid) and not is_manifest(section.block):
                 batch.records.append(section.block)
             else:
@@ -154,7 +159,7 @@ def _next_batch(sections: Iterator[Section]) -> _Batch:
     return batch
 
 
-def _packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
+def _find_packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
     """Find who claims to have packed a bundle: its first root is the record of their device."""
     for block in records:
         try:
@@ -166,10 +171,12 @@ def _packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
     return None
 
 
-def _count_refused(refused: Counter[str], taken: IngestResult, given: int) -> None:
-    for reason, ids in taken.refused.items():
+def _count_refused(refused: Counter[str], result: IngestResult, record_count: int) -> None:
+    for reason, ids in result.refused.items():
         refused[reason] += len(ids)
-    refused[_RETRACTED] += taken.retracted_count
-    refused[_UNKNOWN_DEVICE] += len(taken.unknown_device_blocks)
-    told = sum(map(len, taken.refused.values())) + taken.retracted_count + len(taken.unknown_device_blocks)
-    refused[_INVALID] += max(0, given - len(taken.added) - len(taken.known) - told)
+    refused[_RETRACTED_REASON] += result.retracted_count
+    refused[_UNKNOWN_DEVICE_REASON] += len(result.unknown_device_blocks)
+    explained_count = (
+        sum(map(len, result.refused.values())) + result.retracted_count + len(result.unknown_device_blocks)
+    )
+    refused[_INVALID_REASON] += max(0, record_count - len(result.added) - len(result.known) - explained_count)

@@ -42,11 +42,11 @@ from pknd.storage.store.records.lookup import (
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.social.circles import epochs_of, latest_grants
 from pknd.storage.store.social.people import device_record_id
-from pknd.transfer.exporting.contents import MissingContents
-from pknd.transfer.exporting.last_copies import bundle_holds_more
-from pknd.transfer.exporting.layout import Exported, chosen, described
+from pknd.transfer.exporting.contents import ContentFetcher
+from pknd.transfer.exporting.last_copies import is_last_copy_bundle
+from pknd.transfer.exporting.layout import ExportedItem, describe_item, select_versions
 
-BATCH = 100
+BATCH_SIZE = 100
 _HEAD_BYTES = 64
 
 
@@ -63,61 +63,71 @@ class BundleExport:
             DomainError: it cannot be written, or a filter names nothing.
         """
         path = Path(request.path)
-        await asyncio.to_thread(_check, path)
-        scopes = await self._scopes(request.to)
-        rows = await self._env.store.read(partial(self._chosen, request=request, scopes=scopes))
-        part = path.with_name(f".{path.name[:50]}.{self._env.random_bytes(4).hex()}.part")
-        absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
+        await asyncio.to_thread(_check_replaceable, path)
+        scopes = await self._find_scopes(request.to)
+        rows = await self._env.store.read(partial(self._select_rows, request=request, scopes=scopes))
+        temp_path = path.with_name(f".{path.name[:50]}.{self._env.random_bytes(4).hex()}.part")
+        fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         try:
-            with await asyncio.to_thread(Replacement, path, part=part) as new:
-                bundle = _Bundle(self._env, new.file, scopes, request.since or 0, absent.missing)
-                await asyncio.to_thread(bundle.begin)
-                for at in range(0, len(rows), BATCH):
-                    batch = rows[at : at + BATCH]
-                    items = await self._env.store.read(partial(_contents_of, rows=batch, scopes=scopes))
-                    async for progress in absent.fetch(items):
+            with await asyncio.to_thread(Replacement, path, part=temp_path) as replacement:
+                bundle = _BundleWriter(
+                    self._env, replacement.file, scopes, request.since or 0, fetcher.missing
+                )
+                await asyncio.to_thread(bundle.write_header)
+                for start in range(0, len(rows), BATCH_SIZE):
+                    batch = rows[start : start + BATCH_SIZE]
+                    needed_versions = await self._env.store.read(
+                        partial(_find_needed_versions, rows=batch, scopes=scopes)
+                    )
+                    async for progress in fetcher.fetch(needed_versions):
                         yield progress
-                    await asyncio.to_thread(bundle.add, batch, [one.row for one in items])
-                    yield Progress(at + len(batch), len(rows), "items")
-                earlier = None
-                if await self._env.store.read(partial(bundle_holds_more, path=path, now=self._env.now())):
-                    earlier = shown(await asyncio.to_thread(set_aside, path))
-                size = new.file.tell()
-                await asyncio.to_thread(new.commit)
+                    await asyncio.to_thread(
+                        bundle.add_items, batch, [version.row for version in needed_versions]
+                    )
+                    yield Progress(start + len(batch), len(rows), "items")
+                backup_path = None
+                if await self._env.store.read(partial(is_last_copy_bundle, path=path, now=self._env.now())):
+                    backup_path = shown(await asyncio.to_thread(set_aside, path))
+                size = replacement.file.tell()
+                await asyncio.to_thread(replacement.commit)
         except OSError as error:
-            raise _refused(path, error) from error
+            raise _write_error(path, error) from error
         yield BundleWritten(
-            request.path, len(rows), bundle.records, size, tuple(absent.missing.values()), earlier
+            request.path, len(rows), bundle.record_count, size, tuple(fetcher.missing.values()), backup_path
         )
 
-    async def _scopes(self, to: str | None) -> list[bytes]:
+    async def _find_scopes(self, audience: str | None) -> list[bytes]:
         """List the epochs whose sealed records are packed."""
-        if to in (None, PUBLIC):
+        if audience in (None, PUBLIC):
             return []
-        if to != TRUSTED:
+        if audience != TRUSTED:
             raise DomainError(
-                ErrorCode.BAD_REQUEST, f'a bundle cannot be for "{to}"', "use trusted or public"
+                ErrorCode.BAD_REQUEST, f'a bundle cannot be for "{audience}"', "use trusted or public"
             )
         # A device may be known only from a bundle, and have no key yet.
         await self._people.grant_current_key(TRUSTED)
-        found = await self._env.store.read(lambda db: epochs_of(db, self._env.keys.author, TRUSTED))
-        return [one.key.tag for one in found]
+        epochs = await self._env.store.read(lambda db: epochs_of(db, self._env.keys.author, TRUSTED))
+        return [epoch.key.tag for epoch in epochs]
 
-    def _chosen(self, db: sqlite3.Connection, request: BundleRequest, scopes: Collection[bytes]) -> list[int]:
+    def _select_rows(
+        self, db: sqlite3.Connection, request: BundleRequest, scopes: Collection[bytes]
+    ) -> list[int]:
         """The rows of the items that are packed, the oldest first."""
-        wanted = ExportRequest(request.path, request.everybody, request.author, request.tags, request.kind)
-        found = []
-        for held in chosen(db, wanted, self._people.view, now=self._env.now()):
-            if held.scope and held.scope not in scopes:
+        export_request = ExportRequest(
+            request.path, request.everybody, request.author, request.tags, request.kind
+        )
+        rows = []
+        for version in select_versions(db, export_request, self._people.view, now=self._env.now()):
+            if version.scope and version.scope not in scopes:
                 continue
             if request.since is None or outgoing_records_of(
-                db, held.record.item_id, scopes=scopes, since=request.since
+                db, version.record.item_id, scopes=scopes, since=request.since
             ):
-                found.append(held.rowid)
-        return found[::-1]
+                rows.append(version.rowid)
+        return rows[::-1]
 
 
-class _Bundle:
+class _BundleWriter:
     """A bundle that is being written; all methods block."""
 
     def __init__(
@@ -134,21 +144,21 @@ class _Bundle:
         self._since = since
         self._missing = missing
         self._authors: set[AuthorId] = set()
-        self.records = 0
+        self.record_count = 0
 
-    def begin(self) -> None:
+    def write_header(self) -> None:
         """Write the header, whose root is the device that packs, and who the user is."""
-        self._env.store.read_blocking(self._begin)
+        self._env.store.read_blocking(self._write_header)
 
-    def _begin(self, db: sqlite3.Connection) -> None:
+    def _write_header(self, db: sqlite3.Connection) -> None:
         device = device_record_id(db, self._env.keys.device)
         if device is None or get_record(db, device) is None:
             raise LookupError("the device's own record is not in the store")
         self._file.write(header_bytes([device]))
-        self._introduce(db, self._env.keys.author)
+        self._write_author_records(db, self._env.keys.author)
         for scope in self._scopes:
             for grant in latest_grants(db, self._env.keys.author, scope):
-                self._write(grant.id, grant.block)
+                self._write_record(grant.id, grant.block)
         retractions = db.execute(
             "SELECT outside.id, outside.block, outside.scope FROM record AS opened JOIN record AS outside"
             " ON outside.inner = opened.rowid WHERE opened.kind = 'retraction' AND opened.author = ?",
@@ -156,61 +166,61 @@ class _Bundle:
         )
         for cid, block, scope in retractions:
             if scope in self._scopes:
-                self._write(cid, block)
+                self._write_record(cid, block)
 
-    def add(self, rows: Sequence[int], contents: Sequence[int]) -> None:
+    def add_items(self, rows: Sequence[int], content_rows: Sequence[int]) -> None:
         """Write the records about some items, and then the contents of some versions."""
         self._env.store.read_blocking(partial(self._add_records, rows=rows))
-        for row in contents:
+        for row in content_rows:
             if row not in self._missing:
                 self._env.store.read_blocking(partial(self._add_content, row=row))
 
-    def _introduce(self, db: sqlite3.Connection, author: AuthorId) -> None:
+    def _write_author_records(self, db: sqlite3.Connection, author: AuthorId) -> None:
         """Write what has to be known of an author, before their first record."""
         if author not in self._authors:
             self._authors.add(author)
             for record in standing_records_of(db, author):
-                self._write(record.id, record.block)
+                self._write_record(record.id, record.block)
 
     def _add_records(self, db: sqlite3.Connection, rows: Sequence[int]) -> None:
         for row in rows:
-            held = get_by_rowid(db, row)
-            if held is None:
+            version = get_by_rowid(db, row)
+            if version is None:
                 continue
             for record in outgoing_records_of(
-                db, held.record.item_id, scopes=self._scopes, since=self._since
+                db, version.record.item_id, scopes=self._scopes, since=self._since
             ):
-                self._introduce(db, record.author)
-                self._write(record.id, record.block)
+                self._write_author_records(db, record.author)
+                self._write_record(record.id, record.block)
 
-    def _write(self, cid: Cid, block: bytes) -> None:
+    def _write_record(self, cid: Cid, block: bytes) -> None:
         self._file.write(section_bytes(cid, block))
-        self.records += 1
+        self.record_count += 1
 
     def _add_content(self, db: sqlite3.Connection, row: int) -> None:
-        held = get_by_rowid(db, row)
-        if held is None or not isinstance(item := held.record.body, Item) or item.payload is None:
+        version = get_by_rowid(db, row)
+        if version is None or not isinstance(item := version.record.body, Item) or item.payload is None:
             return
-        if held.record.time < self._since:
+        if version.record.time < self._since:
             return
         try:
-            for cid, block in self._blocks(db, item.payload):
+            for cid, block in self._read_blocks(db, item.payload):
                 self._file.write(section_bytes(cid, block))
         except (LookupError, BadManifest, OriginalChanged) as error:
             self._missing[row] = FileNote(item.title, str(error))
 
-    def _blocks(self, db: sqlite3.Connection, payload: Payload) -> Iterator[tuple[Cid, bytes]]:
+    def _read_blocks(self, db: sqlite3.Connection, payload: Payload) -> Iterator[tuple[Cid, bytes]]:
         """The blocks of a content as they are stored: sealed ones stay so."""
         walk = PayloadWalk(payload)
-        while (wanted := walk.wanted) is not None:
-            block = get_block(db, self._env.store.files, wanted.cid)
+        while (next_block := walk.wanted) is not None:
+            block = get_block(db, self._env.store.files, next_block.cid)
             if block is None:
                 raise LookupError("a part of its content is missing")
             walk.receive(block)
-            yield wanted.cid, block
+            yield next_block.cid, block
 
 
-def _check(path: Path) -> None:
+def _check_replaceable(path: Path) -> None:
     """Refuse to replace what is no bundle.
 
     Raises:
@@ -222,26 +232,30 @@ def _check(path: Path) -> None:
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _refused(path, error) from error
+        raise _write_error(path, error) from error
     if head and not is_archive(head):
         raise DomainError(
             ErrorCode.CONFLICT, f"{path.name} is another file, and no bundle", "choose another name"
         )
 
 
-def _contents_of(db: sqlite3.Connection, rows: Sequence[int], scopes: Collection[bytes]) -> list[Exported]:
+def _find_needed_versions(
+    db: sqlite3.Connection, rows: Sequence[int], scopes: Collection[bytes]
+) -> list[ExportedItem]:
     """List the versions whose contents a receiver needs to see the same text: the heads and their bases."""
     states = [
-        state_of(db, held.record.item_id) for row in rows if (held := get_by_rowid(db, row)) is not None
+        state_of(db, version.record.item_id) for row in rows if (version := get_by_rowid(db, row)) is not None
     ]
     needed = dict.fromkeys(
-        cid for one in states for cid in (*one.heads, *versions_in_plan(one.text_merge.plan))
+        cid for state in states for cid in (*state.heads, *versions_in_plan(state.text_merge.plan))
     )
-    packed = (held for held in load_versions(db, needed) if not held.scope or held.scope in scopes)
-    return [replace(described(db, held), is_plain=True) for held in packed]
+    packed = (
+        version for version in load_versions(db, needed) if not version.scope or version.scope in scopes
+    )
+    return [replace(describe_item(db, version), is_single_version=True) for version in packed]
 
 
-def _refused(path: Path, error: OSError) -> DomainError:
+def _write_error(path: Path, error: OSError) -> DomainError:
     return DomainError(
         ErrorCode.CONFLICT, f"{shown(path)} cannot be written: {error.strerror}", "choose another place"
     )

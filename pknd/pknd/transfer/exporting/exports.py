@@ -23,18 +23,18 @@ from pknd.transfer.exporting.markdown import MarkdownExport
 from pknd.transfer.exporting.team import TeamExport
 
 
-class Exports:
+class ExportService:
     def __init__(self, env: Environment, people: People, contents: ContentReader) -> None:
         self._env = env
         self._people = people
         self._contents = contents
 
-    def markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+    def export_markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
         if request.circle is not None or request.sections:
             return TeamExport(self._env, self._people.view, self._contents).run(request)
         return MarkdownExport(self._env, self._people, self._contents).run(request)
 
-    async def site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+    async def export_site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
         # Templates and their library stay out of the memory of most daemons.
         await asyncio.to_thread(importlib.import_module, "pknd.transfer.exporting.site.export")
         from pknd.transfer.exporting.site.export import SiteExport
@@ -43,5 +43,5 @@ class Exports:
             async for step in steps:
                 yield step
 
-    def bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
+    def export_bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
         return BundleExport(self._env, self._people, self._contents).run(request)

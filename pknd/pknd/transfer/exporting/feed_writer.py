@@ -29,29 +29,29 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.states import state_of
-from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
-from pknd.transfer.exporting.rss import rss_text
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
+from pknd.transfer.exporting.rss import render_rss
 
-_FETCH_SECONDS = 10.0
-_SHOWN_IN_TEXTS = ("image/", "audio/", "video/")
-_EPISODES = ("audio/", "video/", "application/ogg")
+_FETCH_TIMEOUT_S = 10.0
+_EMBEDDED_MEDIA_TYPES = ("image/", "audio/", "video/")
+_EPISODE_MEDIA_TYPES = ("audio/", "video/", "application/ogg")
 
-Address = Callable[[ItemDetail], str]
+ContentUrlFor = Callable[[ItemDetail], str]
 """Address of an item's content."""
 
 
-def may_have(choice: FeedChoice, audience: str) -> bool:
+def is_allowed_in_feed(choice: FeedChoice, audience: str) -> bool:
     """Tell whether an item for some people may be in a feed."""
     return not widens_audience(audience, choice.audience)
 
 
-def _fits(choice: FeedChoice, item: ItemSummary) -> bool:
-    return choice.podcast is None or (item.media_type or "").startswith(_EPISODES)
+def _suits_feed_type(choice: FeedChoice, item: ItemSummary) -> bool:
+    return choice.podcast is None or (item.media_type or "").startswith(_EPISODE_MEDIA_TYPES)
 
 
 @value_class
 class FeedItems:
-    """Items of a feed, newest first. `mark` changes whenever one of them does."""
+    """Items of a feed, newest first. `etag` changes whenever one of them does."""
 
     choice: FeedChoice
     items: tuple[ItemSummary, ...]
@@ -59,9 +59,9 @@ class FeedItems:
     """The versions that make their texts, or stand beside them."""
 
     @property
-    def mark(self) -> str:
+    def etag(self) -> str:
         return blake2b(
-            b" ".join((*(one.id.encode() for one in self.items), *self.versions)), digest_size=12
+            b" ".join((*(item.id.encode() for item in self.items), *self.versions)), digest_size=12
         ).hexdigest()
 
 
@@ -74,63 +74,75 @@ class FeedWriter:
         self.items = items
         self._queries = queries
 
-    async def choose(self, choice: FeedChoice) -> FeedItems:
+    async def select_items(self, choice: FeedChoice) -> FeedItems:
         """Find the items of a feed.
 
         Raises:
             DomainError: a filter names nothing.
         """
-        found = await (self._listed(choice) if choice.query is None else self._asked(choice, choice.query))
-        choice = self.labelled(choice)
-        usable = [item for item in found if may_have(choice, item.audience) and _fits(choice, item)]
-        usable.sort(key=lambda one: (one.time, one.id), reverse=True)
+        found = await (
+            self._list_items(choice) if choice.query is None else self._query_items(choice, choice.query)
+        )
+        choice = self.normalise_audience(choice)
+        usable = [
+            item
+            for item in found
+            if is_allowed_in_feed(choice, item.audience) and _suits_feed_type(choice, item)
+        ]
+        usable.sort(key=lambda item: (item.time, item.id), reverse=True)
         items = tuple(usable[: choice.limit])
-        states = await self._env.store.read(lambda db: [state_of(db, parse_cid(one.item)) for one in items])
-        return FeedItems(choice, items, tuple(cid for one in states for cid in one.readable_versions))
+        states = await self._env.store.read(lambda db: [state_of(db, parse_cid(item.item)) for item in items])
+        return FeedItems(choice, items, tuple(cid for state in states for cid in state.readable_versions))
 
-    async def note_saved(self, text: bytes, choice: FeedChoice) -> None:
+    async def record_saved_feed(self, text: bytes, choice: FeedChoice) -> None:
         """Remember the readers of a feed that is written to a file."""
         await record_saved_file(
             self._env.store, text, len(text), find_audience(self._people.view, choice.audience)
         )
 
-    def labelled(self, choice: FeedChoice) -> FeedChoice:
+    def normalise_audience(self, choice: FeedChoice) -> FeedChoice:
         """Name the audience as the summaries of items do, however it was typed."""
         view = self._people.view
         return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
 
     async def write(
-        self, chosen: FeedItems, address: Address, *, url: str | None = None
+        self, selection: FeedItems, content_url: ContentUrlFor, *, url: str | None = None
     ) -> tuple[bytes, int]:
-        """Write a feed, and count its entries. `address`: where contents lie; `url`: where the feed does."""
+        """Write a feed, and count its entries.
+
+        `content_url`: where contents lie; `url`: where the feed does.
+        """
         renderer = Renderer()
         try:
-            made = [await self._entry(one, chosen.choice, renderer, address) for one in chosen.items]
+            built_entries = [
+                await self._build_entry(item, selection.choice, renderer, content_url)
+                for item in selection.items
+            ]
         finally:
             await renderer.close()
-        entries = [one for one in made if one is not None]
-        view, choice = self._people.view, chosen.choice
+        entries = [entry for entry in built_entries if entry is not None]
+        view, choice = self._people.view, selection.choice
         author = entries[0].author if choice.author and entries else view.name(view.me)[0]
-        about = {"tag": choice.tags, "author": choice.author or (), "q": choice.query or ()}
-        filters = urlencode(about, doseq=True)
-        words = [choice.query or "", *(f"#{tag}" for tag in choice.tags)]
+        parameters = {"tag": choice.tags, "author": choice.author or (), "q": choice.query or ()}
+        filters = urlencode(parameters, doseq=True)
+        title_parts = [choice.query or "", *(f"#{tag}" for tag in choice.tags)]
         feed = AtomFeed(
             id=f"{did_key(view.me)}?{filters}" if filters else did_key(view.me),
-            title=": ".join(part for part in (author, " ".join(filter(None, words))) if part),
+            title=": ".join(part for part in (author, " ".join(filter(None, title_parts))) if part),
             author=author,
             entries=entries,
             url=url,
         )
         if choice.podcast is None:
-            return await asyncio.to_thread(atom_text, feed, now=self._env.now()), len(entries)
-        return await asyncio.to_thread(rss_text, feed, choice.podcast, now=self._env.now()), len(entries)
+            return await asyncio.to_thread(render_atom, feed, now=self._env.now()), len(entries)
+        return await asyncio.to_thread(render_rss, feed, choice.podcast, now=self._env.now()), len(entries)
 
-    async def _listed(self, choice: FeedChoice) -> list[ItemSummary]:
+    async def _list_items(self, choice: FeedChoice) -> list[ItemSummary]:
         # One list for each audience: a thousand private notes must not hide the public ones.
-        wanted = [None] if choice.audience == PRIVATE else sorted({PUBLIC, choice.audience})
+        audiences = [None] if choice.audience == PRIVATE else sorted({PUBLIC, choice.audience})
         found: list[ItemSummary] = []
-        for audience in wanted:
-            page = ListFilter(
+        for audience in audiences:
+            list_filter = ListFilter(
                 choice.tags,
                 choice.author,
                 choice.kind or (Kind.FILE if choice.podcast else None),
@@ -140,28 +152,28 @@ class FeedWriter:
                 limit=MAX_ITEMS if choice.podcast else choice.limit,
             )
             # Newer pictures and documents must not hide a podcast's episodes.
-            enough = len(found) + choice.limit
-            while len(found) < enough:
-                batch = await self.items.list_items(page)
-                found += [item for item in batch.items if _fits(choice, item)]
+            target_count = len(found) + choice.limit
+            while len(found) < target_count:
+                batch = await self.items.list_items(list_filter)
+                found += [item for item in batch.items if _suits_feed_type(choice, item)]
                 if batch.cursor is None:
                     break
-                page = replace(page, cursor=batch.cursor)
+                list_filter = replace(list_filter, cursor=batch.cursor)
         return found
 
-    async def _asked(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
-        others = choice.everybody or choice.author is not None
-        saved = await self._env.store.read(lambda db: find_watch(db, query))
-        if saved is not None:
+    async def _query_items(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
+        includes_others = choice.everybody or choice.author is not None
+        watch = await self._env.store.read(lambda db: find_watch(db, query))
+        if watch is not None:
             choice = replace(
                 choice,
-                author=choice.author or (None if saved.author is None else did_key(saved.author)),
-                kind=choice.kind or (None if saved.kind is None else Kind(saved.kind)),
-                since=choice.since or saved.since,
+                author=choice.author or (None if watch.author is None else did_key(watch.author)),
+                kind=choice.kind or (None if watch.kind is None else Kind(watch.kind)),
+                since=choice.since or watch.since,
             )
         request = QueryRequest(
-            query if saved is None else saved.query,
-            choice.tags if saved is None else tuple(dict.fromkeys((*saved.tags, *choice.tags))),
+            query if watch is None else watch.query,
+            choice.tags if watch is None else tuple(dict.fromkeys((*watch.tags, *choice.tags))),
             choice.author,
             choice.kind,
             choice.since,
@@ -172,24 +184,28 @@ class FeedWriter:
             words_only=True,
             leads=False,
         )
-        if saved is not None:
-            circle = saved.audience and audience_label(self._people.view, saved.audience)
-            request = replace(request, circle=circle, sections=saved.sections, folder=saved.folder)
-            request = replace(request, dated_from=saved.dated_from, dated_until=saved.dated_until)
+        if watch is not None:
+            circle = watch.audience and audience_label(self._people.view, watch.audience)
+            request = replace(request, circle=circle, sections=watch.sections, folder=watch.folder)
+            request = replace(request, dated_from=watch.dated_from, dated_until=watch.dated_until)
         hits = (await final_result(self._queries.query(request))).hits
-        found = [hit for hit in hits if hit.kind in TEXT_KINDS or not (saved and saved.only_texts)]
+        found = [hit for hit in hits if hit.kind in TEXT_KINDS or not (watch and watch.only_texts)]
         return [
-            one for one in found if others or (one.begun_by.own if one.begun_by else one.trust is Trust.SELF)
+            hit
+            for hit in found
+            if includes_others or (hit.begun_by.own if hit.begun_by else hit.trust is Trust.SELF)
         ]
 
-    async def _entry(
-        self, one: ItemSummary, choice: FeedChoice, renderer: Renderer, address: Address
+    async def _build_entry(
+        self, summary: ItemSummary, choice: FeedChoice, renderer: Renderer, content_url: ContentUrlFor
     ) -> AtomEntry | None:
-        item = await self.items.show(one.item, fetch=True, timeout_s=_FETCH_SECONDS)
+        item = await self.items.show(summary.item, fetch=True, timeout_s=_FETCH_TIMEOUT_S)
         if item.backlinks and (item.media_type or "").startswith("image/"):
             # It is shown in the texts that it belongs to.
             return None
-        is_medium = item.size > 0 and item.text is None and not (item.media_type or "").startswith("text/")
+        is_media_file = (
+            item.size > 0 and item.text is None and not (item.media_type or "").startswith("text/")
+        )
         owner = (item.begun_by or item).author
         return AtomEntry(
             id=f"pkn:{item.item}",
@@ -201,35 +217,39 @@ class FeedWriter:
             uri=owner,
             url=item.url,
             summary="" if item.text else item.excerpt,
-            html=await self._html(item, choice, renderer, address),
+            html=await self._render_html(item, choice, renderer, content_url),
             lang=item.lang,
             tags=item.tags,
-            media=[AtomMedia(address(item), item.media_type or "", item.size, item.duration_ms)]
-            if is_medium
+            media=[AtomMedia(content_url(item), item.media_type or "", item.size, item.duration_ms)]
+            if is_media_file
             else (),
         )
 
-    async def _html(self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, address: Address) -> str:
+    async def _render_html(
+        self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, content_url: ContentUrlFor
+    ) -> str:
         if not item.text:
             return ""
         markup = with_remark(
             await renderer.text(item.text, item.media_type, item.title), incomplete_item_warning(item)
         )
-        shown = {}
+        media_urls = {}
         for linked in item.linked:
-            if (linked.media_type or "").startswith(_SHOWN_IN_TEXTS):
-                medium = await self.items.show(linked.id, fetch=False, timeout_s=_FETCH_SECONDS)
-                if may_have(choice, medium.audience):
-                    shown[f"/items/{linked.id}"] = address(medium)
+            if (linked.media_type or "").startswith(_EMBEDDED_MEDIA_TYPES):
+                media_item = await self.items.show(linked.id, fetch=False, timeout_s=_FETCH_TIMEOUT_S)
+                if is_allowed_in_feed(choice, media_item.audience):
+                    media_urls[f"/items/{linked.id}"] = content_url(media_item)
         # Templates and their libraries take memory, and most daemons write no feed.
         from pknd.formats.html.texts import cleaned
         from pknd.library.links.resolved import Links
 
         # The title of an item that is not in the feed must not become the words of a link.
-        links = Links([one for one in item.linked if f"/items/{one.id}" in shown], item.targets)
+        links = Links([linked for linked in item.linked if f"/items/{linked.id}" in media_urls], item.targets)
 
-        def find(href: str) -> str | None:
+        def resolve_link(href: str) -> str | None:
             # Other texts are entries of their own, or not for the readers of this feed.
-            return shown.get(links.find_url(href) or "")
+            return media_urls.get(links.find_url(href) or "")
 
-        return str(await asyncio.to_thread(lambda: cleaned(links.rewrite_html(markup), find, find)))
+        return str(
+            await asyncio.to_thread(lambda: cleaned(links.rewrite_html(markup), resolve_link, resolve_link))
+        )

@@ -7,35 +7,39 @@ import unicodedata
 from collections.abc import Iterable
 from pathlib import PurePosixPath
 
-NAME_BYTES = 255
+MAX_NAME_BYTES = 255
 """The maximum on most disks (NAME_MAX)."""
-_ROOM_FOR_NUMBER = 10
+_NUMBER_RESERVE_BYTES = 10
 _MAX_SUFFIX_BYTES = 32
-_FORBIDDEN = re.compile(r'[/\\:*?"<>|]+')
+_FORBIDDEN_CHARS = re.compile(r'[/\\:*?"<>|]+')
 """Not allowed on Windows or on the disks of most cameras and phones."""
-_RESERVED = re.compile(r"(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(?:\.|$)", re.IGNORECASE)
-_UNSEEN = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
-_JOINERS = "\u200c\u200d"
+_RESERVED_NAME = re.compile(r"(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(?:\.|$)", re.IGNORECASE)
+_INVISIBLE_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
+_ZERO_WIDTH_JOINERS = "\u200c\u200d"
 """They stand within words of Persian and of Indian languages, and within emoji."""
-_NUMBERED = re.compile(r" \((\d{1,7})\)$")
+_TRAILING_NUMBER = re.compile(r" \((\d{1,7})\)$")
 
 
-def portable_name(name: str, ending: str = "") -> str:
+def portable_name(name: str, extension: str = "") -> str:
     """Make a file name of any text. It has at most 255 bytes, begins with neither hyphen nor dot, and is not
     reserved on any system."""
-    plain = "".join(
-        char if char in _JOINERS or unicodedata.category(char) not in _UNSEEN else " "
+    cleaned = "".join(
+        char
+        if char in _ZERO_WIDTH_JOINERS or unicodedata.category(char) not in _INVISIBLE_CATEGORIES
+        else " "
         for char in unicodedata.normalize("NFC", name)
     )
-    plain = " ".join(_FORBIDDEN.sub("-", plain.replace(": ", " - ")).split())
-    plain = plain.lstrip("-. ").rstrip(". ")
-    if not ending:
-        suffix = PurePosixPath(plain).suffix
+    cleaned = " ".join(_FORBIDDEN_CHARS.sub("-", cleaned.replace(": ", " - ")).split())
+    cleaned = cleaned.lstrip("-. ").rstrip(". ")
+    if not extension:
+        suffix = PurePosixPath(cleaned).suffix
         if len(suffix.encode()) <= _MAX_SUFFIX_BYTES:
-            plain, ending = plain.removesuffix(suffix), suffix
-    if _RESERVED.match(plain + ending):
-        plain = f"_{plain}"
-    return _cut(plain, NAME_BYTES - _ROOM_FOR_NUMBER - len(ending.encode())) + ending
+            cleaned, extension = cleaned.removesuffix(suffix), suffix
+    if _RESERVED_NAME.match(cleaned + extension):
+        cleaned = f"_{cleaned}"
+    return (
+        _truncate_stem(cleaned, MAX_NAME_BYTES - _NUMBER_RESERVE_BYTES - len(extension.encode())) + extension
+    )
 
 
 def portable_path(parts: Iterable[str]) -> str:
@@ -43,57 +47,57 @@ def portable_path(parts: Iterable[str]) -> str:
     return "/".join(portable_name(part) for part in parts)
 
 
-def _cut(stem: str, most: int) -> str:
-    return stem.encode()[:most].decode("utf-8", "ignore").rstrip(". ") or "Untitled"
+def _truncate_stem(stem: str, max_bytes: int) -> str:
+    return stem.encode()[:max_bytes].decode("utf-8", "ignore").rstrip(". ") or "Untitled"
 
 
-class FreePaths:
+class PathAllocator:
     """Paths that are still free in an export; letter case and ways to write an accent make no difference."""
 
     def __init__(self) -> None:
         self._files: set[str] = set()
         self._folders: dict[str, str] = {}
-        self._next: dict[str, int] = {}
+        self._next_numbers: dict[str, int] = {}
 
-    def take(self, path: str) -> str:
+    def allocate(self, path: str) -> str:
         """Take a path; if it is taken, the same one with a number."""
         folder, slash, name = path.rpartition("/")
         if slash:
-            path = f"{self._folder(folder)}/{name}"
-        stem, ending = _parted(path)
-        key = _folded(path)
-        number = self._next.get(key, 2)
+            path = f"{self._resolve_folder(folder)}/{name}"
+        stem, extension = _split_suffix(path)
+        key = _fold_path(path)
+        number = self._next_numbers.get(key, 2)
         while not self.is_free(path):
-            path = f"{stem} ({number}){ending}"
+            path = f"{stem} ({number}){extension}"
             number += 1
-        self._next[key] = number
-        self._files.add(_folded(path))
+        self._next_numbers[key] = number
+        self._files.add(_fold_path(path))
         return path
 
     def is_free(self, path: str) -> bool:
-        return _folded(path) not in self._files and _folded(path) not in self._folders
+        return _fold_path(path) not in self._files and _fold_path(path) not in self._folders
 
-    def _folder(self, path: str) -> str:
+    def _resolve_folder(self, path: str) -> str:
         """A folder as it was first spelled; another one where a file has its name."""
-        found = ""
+        resolved = ""
         for part in path.split("/"):
-            found = f"{found}/{part}" if found else part
-            while _folded(found) in self._files:
-                found += "_"
-            found = self._folders.setdefault(_folded(found), found)
-        return found
+            resolved = f"{resolved}/{part}" if resolved else part
+            while _fold_path(resolved) in self._files:
+                resolved += "_"
+            resolved = self._folders.setdefault(_fold_path(resolved), resolved)
+        return resolved
 
 
-def is_numbered(path: str, wanted: str) -> bool:
+def matches_ignoring_number(path: str, preferred_path: str) -> bool:
     """Whether a path is the wanted one, or that one with a number."""
-    stem, ending = _parted(path)
-    return path == wanted or _NUMBERED.sub("", stem) + ending == wanted
+    stem, extension = _split_suffix(path)
+    return path == preferred_path or _TRAILING_NUMBER.sub("", stem) + extension == preferred_path
 
 
-def _parted(path: str) -> tuple[str, str]:
-    ending = PurePosixPath(path).suffix
-    return path.removesuffix(ending), ending
+def _split_suffix(path: str) -> tuple[str, str]:
+    extension = PurePosixPath(path).suffix
+    return path.removesuffix(extension), extension
 
 
-def _folded(path: str) -> str:
+def _fold_path(path: str) -> str:
     return unicodedata.normalize("NFC", unicodedata.normalize("NFC", path).casefold())

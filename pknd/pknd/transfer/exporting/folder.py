@@ -33,21 +33,21 @@ from pknd.formats.capture.notes.export_notes import (
     note_text,
     parse_note,
 )
-from pknd.transfer.exporting.last_copies import LastCopies
+from pknd.transfer.exporting.last_copies import LastCopyChecker
 
-_PART_NAME = ".pkn-export.part"
+_TEMP_FILE_NAME = ".pkn-export.part"
 _READ_BYTES = 1 << 20
-_FOREIGN = "no export wrote this file, so it stays; move it away, and export again"
-_CHANGED = "it was changed since the last export, so it stays; import it, or move it away"
-_LEFT = "it is no longer in pkn, but the file was changed, so it stays"
-_LAST = "it stays, since this machine lacks what it has; import it, or delete it"
-_LINK = "a link leads out of the folder here; move it away, and export again"
+_FOREIGN_FILE_MESSAGE = "no export wrote this file, so it stays; move it away, and export again"
+_CHANGED_FILE_MESSAGE = "it was changed since the last export, so it stays; import it, or move it away"
+_CHANGED_ORPHAN_MESSAGE = "it is no longer in pkn, but the file was changed, so it stays"
+_LAST_COPY_MESSAGE = "it stays, since this machine lacks what it has; import it, or delete it"
+_SYMLINK_MESSAGE = "a link leads out of the folder here; move it away, and export again"
 
 
 class ExportFolder:
     """An exported folder with what the last export noted of it. All methods block."""
 
-    def __init__(self, root: Path, copies: LastCopies) -> None:
+    def __init__(self, root: Path, last_copy_checker: LastCopyChecker) -> None:
         """Open a folder, or make it.
 
         Raises:
@@ -55,52 +55,56 @@ class ExportFolder:
         """
         self.root = root
         self.written = self.unchanged = self.removed = 0
-        self.kept: list[FileNote] = []
+        self.untouched_files: list[FileNote] = []
         self.last_copies: list[FileNote] = []
-        self._copies = copies
+        self._last_copy_checker = last_copy_checker
         try:
             root.mkdir(parents=True, exist_ok=True)
-            (root / _PART_NAME).unlink(missing_ok=True)
+            (root / _TEMP_FILE_NAME).unlink(missing_ok=True)
         except OSError as error:
-            raise _refused(root, error) from error
-        top = _read_note(root)
-        self._before: dict[str, NotedFile] = {}
-        for folder in ("", *(one for one in top.folders if _is_inside(one))):
-            for name, noted in _read_note(root / folder).files.items():
+            raise _write_error(root, error) from error
+        root_manifest = _read_manifest(root)
+        self._previous_files: dict[str, NotedFile] = {}
+        for folder in ("", *(name for name in root_manifest.folders if _is_safe_subfolder(name))):
+            for name, manifest_entry in _read_manifest(root / folder).files.items():
                 if "/" not in name:
                     path = f"{folder}/{name}" if folder else name
-                    self._before[path] = copies.adopted(root / path, noted)
-        self._now: dict[str, NotedFile] = {}
-        self._writing = threading.Lock()
-        self._is_broken_off = False
+                    self._previous_files[path] = last_copy_checker.adopt_if_imported(
+                        root / path, manifest_entry
+                    )
+        self._current_files: dict[str, NotedFile] = {}
+        self._write_lock = threading.Lock()
+        self._is_aborted = False
 
     @property
-    def earlier(self) -> Mapping[Cid, str]:
+    def previous_paths(self) -> Mapping[Cid, str]:
         """The items of the last export with their paths."""
-        found = {}
-        for path, noted in self._before.items():
+        paths = {}
+        for path, manifest_entry in self._previous_files.items():
             with suppress(BadId):
-                if not noted.aside:
-                    found[parse_cid(noted.item)] = path
-        return found
+                if not manifest_entry.aside:
+                    paths[parse_cid(manifest_entry.item)] = path
+        return paths
 
     def last_copy_paths(self) -> set[str]:
         """Find the files of the last export that may be last copies. No other item gets their paths."""
-        return {path for path in self._before if (self.root / path).exists() and self._is_last(path)}
+        return {
+            path for path in self._previous_files if (self.root / path).exists() and self._is_last_copy(path)
+        }
 
-    def generated(self, path: str) -> bool:
+    def has_generated_file(self, path: str) -> bool:
         """Tell whether the last export wrote a file that belongs to no item."""
-        return path in self._before and not self._before[path].item
+        return path in self._previous_files and not self._previous_files[path].item
 
     def summary(
-        self, items: int, missing: Iterable[FileNote], notes: Iterable[FileNote] = ()
+        self, item_count: int, missing: Iterable[FileNote], notes: Iterable[FileNote] = ()
     ) -> ExportSummary:
         counts = self.written, self.unchanged, self.removed
         return ExportSummary(
             str(self.root),
-            items,
+            item_count,
             *counts,
-            tuple(self.kept),
+            tuple(self.untouched_files),
             tuple(missing),
             tuple(self.last_copies),
             tuple(notes),
@@ -121,17 +125,25 @@ class ExportFolder:
         Raises:
             DomainError: the disk refused.
         """
-        with self._writing:
-            if not self._is_broken_off:
+        with self._write_lock:
+            if not self._is_aborted:
                 self._write(path, item, content, time, fields, version)
 
-    def break_off(self) -> None:
+    def abort(self) -> None:
         """Write no more, and note what was written: the next export has to know these files as its own."""
-        with self._writing, suppress(OSError):
-            self._is_broken_off = True
-            there = {path: one for path, one in self._before.items() if (self.root / path).exists()}
-            self._now = {path: one for path, one in there.items() if not self._leads_out(path)} | self._now
-            self._write_notes()
+        with self._write_lock, suppress(OSError):
+            self._is_aborted = True
+            existing = {
+                path: manifest_entry
+                for path, manifest_entry in self._previous_files.items()
+                if (self.root / path).exists()
+            }
+            self._current_files = {
+                path: manifest_entry
+                for path, manifest_entry in existing.items()
+                if not self._crosses_symlink(path)
+            } | self._current_files
+            self._write_manifests()
 
     def _write(
         self,
@@ -145,75 +157,88 @@ class ExportFolder:
         target = self.root / path
         try:
             if not self._make_folders(path):
-                self.kept.append(FileNote(path, _LINK))
+                self.untouched_files.append(FileNote(path, _SYMLINK_MESSAGE))
                 return
-            part = self.root / _PART_NAME
-            digest = sha256(content).hexdigest() if isinstance(content, bytes) else _written(part, content)
-            noted = NotedFile("" if item is None else cid_text(item), digest, fields)
+            temp_path = self.root / _TEMP_FILE_NAME
+            digest = (
+                sha256(content).hexdigest()
+                if isinstance(content, bytes)
+                else _write_and_hash(temp_path, content)
+            )
+            manifest_entry = NotedFile("" if item is None else cid_text(item), digest, fields)
             if item is not None:
-                noted = self._copies.with_origin(noted)
+                manifest_entry = self._last_copy_checker.with_origin(manifest_entry)
             if version is not None:
                 # The item may have got another since its text was read.
-                noted = replace(noted, version=cid_text(version))
-            there = _digest_at(target)
-            if path in self._before:
-                noted = replace(noted, original=self._before[path].original)
-            elif there == noted.digest:
-                noted = self._copies.adopted(target, noted)
-            if there == noted.digest:
+                manifest_entry = replace(manifest_entry, version=cid_text(version))
+            disk_digest = _hash_file(target)
+            if path in self._previous_files:
+                manifest_entry = replace(manifest_entry, original=self._previous_files[path].original)
+            elif disk_digest == manifest_entry.digest:
+                manifest_entry = self._last_copy_checker.adopt_if_imported(target, manifest_entry)
+            if disk_digest == manifest_entry.digest:
                 self.unchanged += 1
-            elif there is None or self._is_ours(path, there):
+            elif disk_digest is None or self._is_ours(path, disk_digest):
                 if isinstance(content, bytes):
-                    part.write_bytes(content)
-                os.utime(part, ns=(time * 1_000_000,) * 2)
-                if there is not None and path not in self._now:
-                    self._save_last_copy(path, noted)
-                system.rename(part, target)
-                self.written += path not in self._now
+                    temp_path.write_bytes(content)
+                os.utime(temp_path, ns=(time * 1_000_000,) * 2)
+                if disk_digest is not None and path not in self._current_files:
+                    self._save_last_copy(path, manifest_entry)
+                system.rename(temp_path, target)
+                self.written += path not in self._current_files
             else:
-                self.kept.append(FileNote(path, _CHANGED if path in self._before else _FOREIGN))
-                if path not in self._before:
+                self.untouched_files.append(
+                    FileNote(
+                        path, _CHANGED_FILE_MESSAGE if path in self._previous_files else _FOREIGN_FILE_MESSAGE
+                    )
+                )
+                if path not in self._previous_files:
                     return
-                noted = self._before[path]
-            self._now[path] = noted
+                manifest_entry = self._previous_files[path]
+            self._current_files[path] = manifest_entry
         except OSError as error:
-            raise _refused(target, error) from error
+            raise _write_error(target, error) from error
 
     def _save_last_copy(self, path: str, successor: NotedFile) -> None:
-        if self._is_last(path, rewritten=self._before[path].item == successor.item):
-            aside = set_aside(self.root / path).relative_to(self.root).as_posix()
-            self._now[aside] = replace(self._before[path], aside=True)
-            self.last_copies.append(FileNote(aside, _LAST))
+        if self._is_last_copy(path, rewritten=self._previous_files[path].item == successor.item):
+            backup_path = set_aside(self.root / path).relative_to(self.root).as_posix()
+            self._current_files[backup_path] = replace(self._previous_files[path], aside=True)
+            self.last_copies.append(FileNote(backup_path, _LAST_COPY_MESSAGE))
 
-    def _is_last(self, path: str, *, rewritten: bool = False) -> bool:
-        noted = self._before[path]
-        return bool(noted.item) and self._copies.is_last(self.root / path, noted, rewritten=rewritten)
+    def _is_last_copy(self, path: str, *, rewritten: bool = False) -> bool:
+        manifest_entry = self._previous_files[path]
+        return bool(manifest_entry.item) and self._last_copy_checker.is_last_copy(
+            self.root / path, manifest_entry, rewritten=rewritten
+        )
 
-    def has(self, path: str, item: Cid, *, size: int, time: int) -> bool:
+    def keep_if_unchanged(self, path: str, item: Cid, *, size: int, time: int) -> bool:
         """Tell whether the file of a version lies there already: by its size and time, as large files are not
         read again."""
-        noted = self._before.get(path)
-        if noted is None or noted.item != cid_text(item):
+        manifest_entry = self._previous_files.get(path)
+        if manifest_entry is None or manifest_entry.item != cid_text(item):
             return False
         with suppress(OSError):
-            about = (self.root / path).lstat()
-            if stat.S_ISREG(about.st_mode) and (about.st_size, about.st_mtime_ns) == (size, time * 1_000_000):
-                self._now[path] = noted
+            file_stat = (self.root / path).lstat()
+            if stat.S_ISREG(file_stat.st_mode) and (file_stat.st_size, file_stat.st_mtime_ns) == (
+                size,
+                time * 1_000_000,
+            ):
+                self._current_files[path] = manifest_entry
                 self.unchanged += 1
                 return True
         return False
 
-    def has_later(self, path: str, time: int) -> bool:
+    def has_newer_file(self, path: str, time: int) -> bool:
         """Tell whether the last export left a file that is dated after `time`, in ms."""
         with suppress(OSError):
-            return path in self._before and (self.root / path).lstat().st_mtime_ns > time * 1_000_000
+            return path in self._previous_files and (self.root / path).lstat().st_mtime_ns > time * 1_000_000
         return False
 
-    def keep(self, path: str) -> bool:
+    def keep_previous(self, path: str) -> bool:
         """Keep what the last export wrote at a path; return whether there is such a file."""
-        if path in self._before:
-            self._now[path] = self._before[path]
-        return path in self._before and (self.root / path).exists()
+        if path in self._previous_files:
+            self._current_files[path] = self._previous_files[path]
+        return path in self._previous_files and (self.root / path).exists()
 
     def finish(self) -> None:
         """Remove the files of the last export that this one neither wrote nor kept, and write the notes.
@@ -224,61 +249,61 @@ class ExportFolder:
             DomainError: the disk refused.
         """
         try:
-            (self.root / _PART_NAME).unlink(missing_ok=True)
-            present = {path.casefold() for path in self._now}
-            for path in self._before:
-                if path not in self._now and path.casefold() not in present:
-                    self._remove(path)
-            self._write_notes()
+            (self.root / _TEMP_FILE_NAME).unlink(missing_ok=True)
+            present = {path.casefold() for path in self._current_files}
+            for path in self._previous_files:
+                if path not in self._current_files and path.casefold() not in present:
+                    self._remove_stale_file(path)
+            self._write_manifests()
         except OSError as error:
-            raise _refused(self.root, error) from error
+            raise _write_error(self.root, error) from error
 
-    def _remove(self, path: str) -> None:
+    def _remove_stale_file(self, path: str) -> None:
         target = self.root / path
-        there = None if self._leads_out(path) else _digest_at(target)
-        if there is None:
+        disk_digest = None if self._crosses_symlink(path) else _hash_file(target)
+        if disk_digest is None:
             return
-        if self._before[path].original:
+        if self._previous_files[path].original:
             # The store may read a content from there.
-            self.keep(path)
+            self.keep_previous(path)
             return
-        if not self._is_ours(path, there):
-            self.kept.append(FileNote(path, _LEFT))
+        if not self._is_ours(path, disk_digest):
+            self.untouched_files.append(FileNote(path, _CHANGED_ORPHAN_MESSAGE))
             return
-        if self._is_last(path):
-            self.keep(path)
-            self.last_copies.append(FileNote(path, _LAST))
+        if self._is_last_copy(path):
+            self.keep_previous(path)
+            self.last_copies.append(FileNote(path, _LAST_COPY_MESSAGE))
             return
         target.unlink()
         self.removed += 1
 
-    def _write_notes(self) -> None:
+    def _write_manifests(self) -> None:
         by_folder: dict[str, dict[str, NotedFile]] = {"": {}}
-        for path, noted in list(self._now.items()):
+        for path, manifest_entry in list(self._current_files.items()):
             folder, _, name = path.rpartition("/")
-            by_folder.setdefault(folder, {})[name] = noted
-        earlier = {path.rpartition("/")[0] for path in self._before}
-        for folder in earlier - by_folder.keys():
-            if not self._leads_out(f"{folder}/"):
+            by_folder.setdefault(folder, {})[name] = manifest_entry
+        previous_folders = {path.rpartition("/")[0] for path in self._previous_files}
+        for folder in previous_folders - by_folder.keys():
+            if not self._crosses_symlink(f"{folder}/"):
                 (self.root / folder / NOTE_NAME).unlink(missing_ok=True)
-                self._prune(folder)
+                self._prune_empty_folders(folder)
         folders = tuple(sorted(folder for folder in by_folder if folder))
         for folder, files in by_folder.items():
-            place = self.root / folder / NOTE_NAME
+            manifest_path = self.root / folder / NOTE_NAME
             data = note_text(ExportNote(files, () if folder else folders)).encode()
-            if not place.exists() or place.read_bytes() != data:
-                replace_file(place, data, part=self.root / _PART_NAME, sync=False)
+            if not manifest_path.exists() or manifest_path.read_bytes() != data:
+                replace_file(manifest_path, data, part=self.root / _TEMP_FILE_NAME, sync=False)
 
-    def _prune(self, folder: str) -> None:
+    def _prune_empty_folders(self, folder: str) -> None:
         """Remove a folder and those above it, as far as they are empty."""
-        for one in (folder, *map(str, PurePosixPath(folder).parents)):
-            if one != ".":
+        for ancestor in (folder, *map(str, PurePosixPath(folder).parents)):
+            if ancestor != ".":
                 with suppress(OSError):
-                    (self.root / one).rmdir()
+                    (self.root / ancestor).rmdir()
 
     def _is_ours(self, path: str, digest: str) -> bool:
-        noted = self._now.get(path) or self._before.get(path)
-        return noted is not None and noted.digest == digest
+        manifest_entry = self._current_files.get(path) or self._previous_files.get(path)
+        return manifest_entry is not None and manifest_entry.digest == digest
 
     def _make_folders(self, path: str) -> bool:
         """Make the folders above a file; False where one is a symbolic link or a file."""
@@ -291,23 +316,23 @@ class ExportFolder:
                 return False
         return True
 
-    def _leads_out(self, path: str) -> bool:
+    def _crosses_symlink(self, path: str) -> bool:
         parts = path.split("/")[:-1]
         return any(self.root.joinpath(*parts[: at + 1]).is_symlink() for at in range(len(parts)))
 
 
 @asynccontextmanager
-async def filling(folder: ExportFolder) -> AsyncIterator[None]:
+async def finish_or_abort(folder: ExportFolder) -> AsyncIterator[None]:
     """Finish a folder after its files were written, or break off if the export is interrupted."""
     try:
         yield
     except BaseException:
-        await asyncio.to_thread(folder.break_off)
+        await asyncio.to_thread(folder.abort)
         raise
     await asyncio.to_thread(folder.finish)
 
 
-def _read_note(folder: Path) -> ExportNote:
+def _read_manifest(folder: Path) -> ExportNote:
     """Read a manifest. Without it, the files of retracted items would stay for ever."""
     path = folder / NOTE_NAME
     try:
@@ -321,23 +346,23 @@ def _read_note(folder: Path) -> ExportNote:
     return ExportNote()
 
 
-def _written(path: Path, pieces: Iterable[bytes]) -> str:
+def _write_and_hash(path: Path, chunks: Iterable[bytes]) -> str:
     """Write a file, and return its SHA-256."""
     digest = sha256()
     with path.open("wb") as file:
-        for piece in pieces:
-            digest.update(piece)
-            file.write(piece)
+        for chunk in chunks:
+            digest.update(chunk)
+            file.write(chunk)
     return digest.hexdigest()
 
 
-def _is_inside(folder: str) -> bool:
+def _is_safe_subfolder(folder: str) -> bool:
     """Whether the name of a folder in a note leads to a folder below: the note may be anybody's."""
     parts = folder.split("/")
     return bool(folder) and "\0" not in folder and not {"", ".", ".."}.intersection(parts)
 
 
-def _digest_at(path: Path) -> str | None:
+def _hash_file(path: Path) -> str | None:
     """The SHA-256 of a file; None where there is none, and an empty text where it is no regular file."""
     try:
         if not stat.S_ISREG(path.lstat().st_mode):
@@ -346,13 +371,13 @@ def _digest_at(path: Path) -> str | None:
         return None
     digest = sha256()
     with path.open("rb") as file:
-        while piece := file.read(_READ_BYTES):
-            digest.update(piece)
+        while chunk := file.read(_READ_BYTES):
+            digest.update(chunk)
     return digest.hexdigest()
 
 
-def _refused(path: Path, error: OSError) -> DomainError:
-    shown = os.fsencode(path).decode("utf-8", "replace")
+def _write_error(path: Path, error: OSError) -> DomainError:
+    path_text = os.fsencode(path).decode("utf-8", "replace")
     return DomainError(
-        ErrorCode.CONFLICT, f"{shown} cannot be written: {error.strerror}", "choose another folder"
+        ErrorCode.CONFLICT, f"{path_text} cannot be written: {error.strerror}", "choose another folder"
     )

@@ -12,14 +12,14 @@ import yaml
 from pknd.formats.capture.fields.front_matter import ID_FIELD, ID_SCHEME, LINKS_FIELD
 from pknd.formats.capture.notes.export_notes import NotedFields
 
-_PLAIN = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
+_PLAIN_SCALAR = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
 """Texts that are the same without quotes in YAML."""
-_NOT_TEXTS = frozenset("y n yes no on off true false null".split())  # noqa: SIM905
+_YAML_KEYWORDS = frozenset("y n yes no on off true false null".split())  # noqa: SIM905
 _DAY_MS = 86_400_000
 
 
-def front_matter(
-    item: str,
+def render_front_matter(
+    item_id: str,
     fields: NotedFields,
     *,
     author: str | None = None,
@@ -28,42 +28,42 @@ def front_matter(
 ) -> str:
     """Write the fields of an item. `author` is the name of another person, `links` are paths of files that
     the text itself does not name."""
-    lines = ["---", f"title: {_text(fields.title)}"]
+    lines = ["---", f"title: {_yaml_string(fields.title)}"]
     if fields.tags:
-        lines.append(f"tags: {_list(fields.tags)}")
+        lines.append(f"tags: {_yaml_list(fields.tags)}")
     if aliases:
-        lines.append(f"aliases: {_list(aliases)}")
+        lines.append(f"aliases: {_yaml_list(aliases)}")
     if author is not None:
-        lines.append(f"author: {_text(author)}")
+        lines.append(f"author: {_yaml_string(author)}")
     if fields.date is not None:
-        lines.append(f"date: {date_text(fields.date)}")
+        lines.append(f"date: {format_date(fields.date)}")
     if fields.lang is not None:
-        lines.append(f"lang: {_text(fields.lang)}")
+        lines.append(f"lang: {_yaml_string(fields.lang)}")
     if fields.url is not None:
-        lines.append(f"url: {_text(fields.url)}")
+        lines.append(f"url: {_yaml_string(fields.url)}")
     if links:
-        lines.append(f"{LINKS_FIELD}: {_list(links)}")
+        lines.append(f"{LINKS_FIELD}: {_yaml_list(links)}")
     lines += [
         f"kind: {fields.kind}",
-        f"audience: {_text(fields.audience)}",
-        f"{ID_FIELD}: {ID_SCHEME}{item}",
+        f"audience: {_yaml_string(fields.audience)}",
+        f"{ID_FIELD}: {ID_SCHEME}{item_id}",
         "---\n",
     ]
     return "\n".join(lines)
 
 
-def date_text(moment: int) -> str:
+def format_date(moment: int) -> str:
     """Write a moment (ms since 1970) in UTC; a midnight is a day."""
     when = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=moment)
     return when.date().isoformat() if moment % _DAY_MS == 0 else when.isoformat(timespec="seconds") + "Z"
 
 
-def _list(texts: Sequence[str]) -> str:
-    return f"[{', '.join(map(_text, texts))}]"
+def _yaml_list(texts: Sequence[str]) -> str:
+    return f"[{', '.join(map(_yaml_string, texts))}]"
 
 
-def _text(text: str) -> str:
-    if _PLAIN.fullmatch(text) and text.lower() not in _NOT_TEXTS:
+def _yaml_string(text: str) -> str:
+    if _PLAIN_SCALAR.fullmatch(text) and text.lower() not in _YAML_KEYWORDS:
         return text
     if text.isprintable():
         return json.dumps(text, ensure_ascii=False)

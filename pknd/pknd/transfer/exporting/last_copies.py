@@ -31,74 +31,82 @@ from pknd.storage.store.sources.source_files import source_at
 from pknd.storage.store.sources.web_pages import web_page_text
 
 _ENTRY_ID = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[^>]*>(?:pkn:)?([^<]*)</")
-_FEED_MARK = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
+_PKN_FEED_MARKER = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
 """By these an Atom feed and a podcast are known as pkn's."""
 _HEAD_BYTES = 4096
 
 
-class LastCopies:
+class LastCopyChecker:
     """Judge of the files in an exported folder; all methods block. A `public` one is a site."""
 
     def __init__(self, env: Environment, view: PeopleView, *, public: bool = False) -> None:
-        self._public = public
+        self._is_site = public
         self._env = env
         self._view = view
 
-    def with_origin(self, noted: NotedFile) -> NotedFile:
+    def with_origin(self, manifest_entry: NotedFile) -> NotedFile:
         """Add to the note of a file what a later export needs to judge it."""
 
-        def work(db: sqlite3.Connection) -> NotedFile:
-            if (held := current_version(db, parse_cid(noted.item))) is None:
-                return noted
-            record = held.record
-            private = not self._public and _has_private_part(db, record)
+        def add_origin(db: sqlite3.Connection) -> NotedFile:
+            if (current := current_version(db, parse_cid(manifest_entry.item))) is None:
+                return manifest_entry
+            record = current.record
+            private = not self._is_site and _has_private_part(db, record)
             version, author = cid_text(record.id), did_key(record.author)
-            return replace(noted, version=version, author=author, expires=record.expires, private=private)
+            return replace(
+                manifest_entry, version=version, author=author, expires=record.expires, private=private
+            )
 
-        return self._env.store.read_blocking(work)
+        return self._env.store.read_blocking(add_origin)
 
-    def adopted(self, path: Path, noted: NotedFile) -> NotedFile:
+    def adopt_if_imported(self, path: Path, manifest_entry: NotedFile) -> NotedFile:
         """Note that the user has imported a file. If it was a last copy, it belongs to the new item."""
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
-        if source is None or self._public or not path.exists():
-            return noted
-        if self.is_last(path, noted, rewritten=True):
-            noted = NotedFile(cid_text(source.item), noted.digest, noted.fields, cid_text(source.record))
-        return replace(noted, original=True)
+        if source is None or self._is_site or not path.exists():
+            return manifest_entry
+        if self.is_last_copy(path, manifest_entry, rewritten=True):
+            manifest_entry = NotedFile(
+                cid_text(source.item), manifest_entry.digest, manifest_entry.fields, cid_text(source.record)
+            )
+        return replace(manifest_entry, original=True)
 
-    def is_last(self, path: Path, noted: NotedFile, *, rewritten: bool) -> bool:
+    def is_last_copy(self, path: Path, manifest_entry: NotedFile, *, rewritten: bool) -> bool:
         """Tell whether the home lacks what a file has. `rewritten`: the export has its item's content."""
         try:
-            return self._env.store.read_blocking(lambda db: self._is_last(db, path, noted, rewritten))
+            return self._env.store.read_blocking(
+                lambda db: self._is_last_copy(db, path, manifest_entry, rewritten)
+            )
         except BadId:
             return True
 
-    def _is_last(self, db: sqlite3.Connection, path: Path, noted: NotedFile, rewritten: bool) -> bool:
-        item = parse_cid(noted.item)
-        held = current_version(db, item)
-        if held is None:
-            return not self._is_given_up(db, item, noted)
-        if noted.version is not None:
-            if not _is_known(db, parse_cid(noted.version)):
+    def _is_last_copy(
+        self, db: sqlite3.Connection, path: Path, manifest_entry: NotedFile, rewritten: bool
+    ) -> bool:
+        item = parse_cid(manifest_entry.item)
+        current = current_version(db, item)
+        if current is None:
+            return not self._is_gone_on_purpose(db, item, manifest_entry)
+        if manifest_entry.version is not None:
+            if not _is_known(db, parse_cid(manifest_entry.version)):
                 return True
-            exported = get_record(db, parse_cid(noted.version)) if noted.private else None
+            exported = get_record(db, parse_cid(manifest_entry.version)) if manifest_entry.private else None
             if exported is not None and last_rollback(db) and not _has_private_part(db, exported.record):
                 return True
-        elif last_rollback(db) is not None and path.lstat().st_mtime_ns // 1_000_000 > held.record.time:
+        elif last_rollback(db) is not None and path.lstat().st_mtime_ns // 1_000_000 > current.record.time:
             # Earlier releases noted no version, but gave the file its time.
             return True
-        if rewritten or getattr(held.record.body, "payload", None) is None:
+        if rewritten or getattr(current.record.body, "payload", None) is None:
             return False
-        return not is_complete(db, held.rowid) or lost_original_error(db, held.rowid) is not None
+        return not is_complete(db, current.rowid) or lost_original_error(db, current.rowid) is not None
 
-    def _is_given_up(self, db: sqlite3.Connection, item: Cid, noted: NotedFile) -> bool:
+    def _is_gone_on_purpose(self, db: sqlite3.Connection, item: Cid, manifest_entry: NotedFile) -> bool:
         """Tell whether an item was retracted, has expired, or is by a blocked person."""
         # Anybody can sign a retraction for any item.
         rows = db.execute("SELECT author, owner FROM retracted WHERE item = ?", (item,))
-        writer = noted.author or did_key(self._view.me)
+        writer = manifest_entry.author or did_key(self._view.me)
         return (
             any(owner or did_key(author) == writer for author, owner in rows)
-            or (noted.expires is not None and noted.expires <= self._env.now())
+            or (manifest_entry.expires is not None and manifest_entry.expires <= self._env.now())
             or writer in map(did_key, self._view.blocked)
         )
 
@@ -108,14 +116,14 @@ def _has_private_part(db: sqlite3.Connection, record: Record) -> bool:
     return bool(insertions_of(db, record)) or web_page_text(db, record) is not None
 
 
-def bundle_holds_more(db: sqlite3.Connection, path: Path, *, now: int) -> bool:
+def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool:
     """Tell whether the bundle at a path has an item or a content that the home lacks."""
     if not path.exists() or not path.stat().st_size:
         return False
     with open_regular(path) as file:
         try:
-            for one in ArchiveReader(file.read).sections():
-                if _lacks_block(db, one.cid, one.block, path, now):
+            for section in ArchiveReader(file.read).sections():
+                if _lacks_block(db, section.cid, section.block, path, now):
                     return True
         except BadArchive:
             return True
@@ -133,7 +141,7 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
             " WHERE record.id = ? AND opened.head AND NOT payload.complete",
             (cid,),
         )
-        return incomplete.fetchone() is not None and _is_before_loss(db, path)
+        return incomplete.fetchone() is not None and _is_from_lost_period(db, path)
     try:
         record = decode_record(block)
     except RecordError:
@@ -149,26 +157,26 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
     return record.is_item and not _is_known(db, record.id) and (record.expires or now + 1) > now
 
 
-def feed_holds_more(db: sqlite3.Connection, path: Path) -> bool:
+def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether the file at a path is no feed of pkn, or has an entry that the home lacks."""
     if not path.is_file():
         return False
     with open_regular(path) as file:
         head = file.read(_HEAD_BYTES)
-        if not _FEED_MARK.search(head):
+        if not _PKN_FEED_MARKER.search(head):
             return bool(head)
-        entries = _ENTRY_ID.findall(head + file.read())
+        entry_ids = _ENTRY_ID.findall(head + file.read())
     try:
-        items = [parse_cid(one.decode("ascii", "replace")) for one in entries]
+        items = [parse_cid(entry_id.decode("ascii", "replace")) for entry_id in entry_ids]
     except BadId:
         return True
     # A feed does not name the versions of its entries.
-    return _is_before_loss(db, path) or not all(
+    return _is_from_lost_period(db, path) or not all(
         _is_known(db, item) or current_version(db, item) is not None for item in items
     )
 
 
-def _is_before_loss(db: sqlite3.Connection, path: Path) -> bool:
+def _is_from_lost_period(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether a file was written in the time that the home has lost."""
     rollback = last_rollback(db)
     return rollback is not None and rollback.as_of < path.lstat().st_mtime * 1000 < rollback.time

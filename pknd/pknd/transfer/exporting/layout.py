@@ -27,16 +27,21 @@ from pknd.storage.store.records.places import Place, place_of
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import Source, all_sources
-from pknd.transfer.exporting.file_names import FreePaths, is_numbered, portable_name, portable_path
-from pknd.transfer.exporting.relative_links import Target
+from pknd.transfer.exporting.file_names import (
+    PathAllocator,
+    matches_ignoring_number,
+    portable_name,
+    portable_path,
+)
+from pknd.transfer.exporting.relative_links import LinkTarget
 
 MARKDOWN = "text/markdown"
-_BATCH = 1000
-_CO_WRITTEN = "another person began it, so it is only in an export of everybody's pages"
+_BATCH_SIZE = 1000
+_CO_WRITTEN_MESSAGE = "another person began it, so it is only in an export of everybody's pages"
 
 
 @dataclass(slots=True)
-class Exported:
+class ExportedItem:
     """An item and its `path` in the export. `size` is that of its content, None where it has none. `source`
     is the own file that it came from. `author` wrote the version in `row`, and `owner` began the item."""
 
@@ -53,7 +58,7 @@ class Exported:
     source: Path | None = None
     aliases: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
-    is_plain: bool = True
+    is_single_version: bool = True
     """Whether readers get the version in `row` alone."""
     rank: str | None = None
 
@@ -62,18 +67,18 @@ class Exported:
         return self.media_type == MARKDOWN
 
 
-def chosen(
+def select_versions(
     db: sqlite3.Connection,
     request: ExportRequest,
     view: PeopleView,
     *,
     now: int,
     audience: str | None = None,
-    takes: Callable[[StoredRecord], bool] = lambda _: True,
+    accepts: Callable[[StoredRecord], bool] = lambda _: True,
 ) -> Iterator[StoredRecord]:
     """Yield the version that stands for each item that a request means. A person's items are those they own.
 
-    `takes` decides on other people's pages of which the person wrote a current version.
+    `accepts` decides on other people's pages of which the person wrote a current version.
 
     Raises:
         DomainError: there is no such person, or a tag is none.
@@ -81,178 +86,206 @@ def chosen(
     person = None if request.everybody else view.me
     if request.author is not None:
         person = find_person(db, view, request.author)
-    wanted = ItemFilter(
+    item_filter = ItemFilter(
         clean_tags(request.tags), None, request.kind, request.since, audience, now, in_transit=True
     )
     seen = set[Cid]()
-    for held in _all(db, replace(wanted, owner=person, one_per_item=True)):
-        seen.add(held.record.item_id)
-        yield held
+    for version in _iter_matching(db, replace(item_filter, owner=person, one_per_item=True)):
+        seen.add(version.record.item_id)
+        yield version
     # Any current version may have the tag or the author.
-    for held in _all(db, replace(wanted, author=person)) if person is not None or wanted.tags else ():
-        if (item := held.record.item_id) not in seen and (lead := current_version(db, item)) is not None:
+    for version in (
+        _iter_matching(db, replace(item_filter, author=person))
+        if person is not None or item_filter.tags
+        else ()
+    ):
+        if (item := version.record.item_id) not in seen and (
+            current := current_version(db, item)
+        ) is not None:
             seen.add(item)
             state = state_of(db, item)
-            if request.author is not None or person in (None, state.creator) or takes(lead):
-                yield lead
+            if request.author is not None or person in (None, state.creator) or accepts(current):
+                yield current
 
 
-def _all(db: sqlite3.Connection, wanted: ItemFilter) -> Iterator[StoredRecord]:
+def _iter_matching(db: sqlite3.Connection, item_filter: ItemFilter) -> Iterator[StoredRecord]:
     before: tuple[int, int] | None = None
-    while batch := list_items(db, wanted, limit=_BATCH, before=before):
+    while batch := list_items(db, item_filter, limit=_BATCH_SIZE, before=before):
         yield from batch
         before = (batch[-1].record.time, batch[-1].rowid)
 
 
-class CoWritten:
+class CoWrittenFilter:
     """Choice among pages that the user only co-wrote. Those of the last export stay, and others are named."""
 
-    def __init__(self, earlier: Container[Cid]) -> None:
-        self._earlier = earlier
+    def __init__(self, previous_items: Container[Cid]) -> None:
+        self._previous_items = previous_items
         self.notes: list[FileNote] = []
 
-    def takes(self, held: StoredRecord) -> bool:
-        if held.record.item_id not in self._earlier:
-            self.notes.append(FileNote(body_of(held.record).title, _CO_WRITTEN))
-        return held.record.item_id in self._earlier
+    def accepts(self, version: StoredRecord) -> bool:
+        if version.record.item_id not in self._previous_items:
+            self.notes.append(FileNote(body_of(version.record).title, _CO_WRITTEN_MESSAGE))
+        return version.record.item_id in self._previous_items
 
 
-class Layout:
-    """The items of an export by their ids, each with its path. `others` are paths of items that only the last
+class ExportLayout:
+    """The items of an export by their ids, each with its path.
+
+    `retained_paths` are paths of items that only the last
     export chose."""
 
-    def __init__(self, others: Sequence[str]) -> None:
-        self.items: dict[Cid, Exported] = {}
-        self.others = others
-        self._names = FileNameIndex(("",))
-        self._numbers: list[Cid] = []
+    def __init__(self, retained_paths: Sequence[str]) -> None:
+        self.items: dict[Cid, ExportedItem] = {}
+        self.retained_paths = retained_paths
+        self._name_index = FileNameIndex(("",))
+        self._ids_by_number: list[Cid] = []
 
-    def add(self, one: Exported) -> None:
-        self.items[one.item] = one
-        self._names.set_aliases(self._names.add(f"/{one.path}"), [one.title, *one.aliases])
-        self._numbers.append(one.item)
+    def add(self, exported: ExportedItem) -> None:
+        self.items[exported.item] = exported
+        self._name_index.set_aliases(
+            self._name_index.add(f"/{exported.path}"), [exported.title, *exported.aliases]
+        )
+        self._ids_by_number.append(exported.item)
 
-    def meant(self, href: str, path: str) -> Cid | None:
+    def resolve_link(self, href: str, path: str) -> Cid | None:
         """Find the item that a link in the file at `path` means."""
-        number = self._names.find(href, f"/{path}")
-        return None if number is None else self._numbers[number]
+        number = self._name_index.find(href, f"/{path}")
+        return None if number is None else self._ids_by_number[number]
 
-    def targets(self, one: Exported, links: Sequence[Cid]) -> list[Target]:
+    def link_targets(self, exported: ExportedItem, links: Sequence[Cid]) -> list[LinkTarget]:
         """The exported items that another one links to, and itself, which its record does not name."""
-        linked = dict.fromkeys((*links, one.item))
-        return [_target(one, self.items[cid]) for cid in linked if cid in self.items]
+        linked = dict.fromkeys((*links, exported.item))
+        return [_build_target(exported, self.items[cid]) for cid in linked if cid in self.items]
 
 
-def lay_out(
+def build_layout(
     db: sqlite3.Connection,
     items: Iterator[StoredRecord],
     view: PeopleView,
-    earlier: Mapping[Cid, str],
+    previous_paths: Mapping[Cid, str],
     last_copies: set[str],
-) -> Layout:
+) -> ExportLayout:
     """Give each item a path. It lies as in its tree, else as its own file does. Items without a file
     are called by their title, and those of other people lie below a folder with the person's name.
 
-    `earlier` has the paths of the last export: they stay, unless the item is called otherwise now. No other
-    item gets a path of `last_copies`.
+    `previous_paths` has the paths of the last export: they stay, unless the item is called otherwise now. No
+    other item gets a path of `last_copies`.
     """
     sources = {source.item: source for source in all_sources(db)}
     roots = outermost_folders(import_roots(db))
-    free, found, wanted = FreePaths(), [], {}
-    filed: set[Cid] = set()
-    for held in items:
-        found.append(one := described(db, held, sources.get(held.record.item_id)))
-        wanted[one.item] = _wanted(one, place := place_of(db, one.item), roots, view)
+    allocator, exported_items, preferred_paths = PathAllocator(), [], {}
+    in_tree: set[Cid] = set()
+    for version in items:
+        exported_items.append(exported := describe_item(db, version, sources.get(version.record.item_id)))
+        preferred_paths[exported.item] = _preferred_path(
+            exported, place := place_of(db, exported.item), roots, view
+        )
         if place is not None and place.path is not None:
-            filed.add(one.item)
-    others = [path for cid, path in earlier.items() if cid not in wanted and _is_here(db, cid)]
-    for path in sorted({*others, *(last_copies - {earlier.get(cid) for cid in wanted})}):
-        free.take(path)
+            in_tree.add(exported.item)
+    retained_paths = [
+        path for cid, path in previous_paths.items() if cid not in preferred_paths and _has_head(db, cid)
+    ]
+    for path in sorted(
+        {*retained_paths, *(last_copies - {previous_paths.get(cid) for cid in preferred_paths})}
+    ):
+        allocator.allocate(path)
     # The oldest first, so that a newcomer gets the number.
-    found.sort(key=lambda one: (one.time, one.item))
+    exported_items.sort(key=lambda exported: (exported.time, exported.item))
     moved = []
-    for one in found:
-        before = earlier.get(one.item)
-        source = None if one.item in filed else one.source
-        if before is not None and free.is_free(before) and _may_stay(before, wanted[one.item], source):
-            one.path = free.take(before)
+    for exported in exported_items:
+        previous_path = previous_paths.get(exported.item)
+        source = None if exported.item in in_tree else exported.source
+        if (
+            previous_path is not None
+            and allocator.is_free(previous_path)
+            and _can_keep_path(previous_path, preferred_paths[exported.item], source)
+        ):
+            exported.path = allocator.allocate(previous_path)
         else:
-            moved.append(one)
-    for one in moved:
-        one.path = free.take(wanted[one.item])
-    layout = Layout(others)
-    for one in found:
-        layout.add(one)
+            moved.append(exported)
+    for exported in moved:
+        exported.path = allocator.allocate(preferred_paths[exported.item])
+    layout = ExportLayout(retained_paths)
+    for exported in exported_items:
+        layout.add(exported)
     return layout
 
 
-def _is_here(db: sqlite3.Connection, item: Cid) -> bool:
+def _has_head(db: sqlite3.Connection, item: Cid) -> bool:
     return any(version.head for version in stored_versions(db, item))
 
 
-def described(db: sqlite3.Connection, held: StoredRecord, source: Source | None = None) -> Exported:
+def describe_item(
+    db: sqlite3.Connection, version: StoredRecord, source: Source | None = None
+) -> ExportedItem:
     """Describe an item, without a path yet."""
-    record, item = held.record, held.record.body
+    record, item = version.record, version.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
     state = state_of(db, record.item_id)
     wording = state.text_merge if state.is_current(record.id) else wording_of(record)
     owner = state.creator or record.author
-    found = Exported(held.rowid, record.item_id, record.author, owner, record.time, wording.title, item.name)
-    found.tags, found.is_plain = wording.tags, state.text_merge == wording_of(record)
-    found.rank = state.position.rank
+    exported = ExportedItem(
+        version.rowid, record.item_id, record.author, owner, record.time, wording.title, item.name
+    )
+    exported.tags, exported.is_single_version = wording.tags, state.text_merge == wording_of(record)
+    exported.rank = state.position.rank
     if item.payload is not None:
-        found.media_type, found.size = item.payload.type, item.payload.size
+        exported.media_type, exported.size = item.payload.type, item.payload.size
     if source is None:
-        return found
-    aliases = tuple(name for name in source.file.names if name != found.title and not name.startswith("id:"))
-    return replace(found, source=source.path, aliases=aliases)
+        return exported
+    aliases = tuple(
+        name for name in source.file.names if name != exported.title and not name.startswith("id:")
+    )
+    return replace(exported, source=source.path, aliases=aliases)
 
 
-def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: PeopleView) -> str:
-    name = file_name(one)
+def _preferred_path(
+    exported: ExportedItem, place: Place | None, roots: tuple[Path, ...], view: PeopleView
+) -> str:
+    name = file_name(exported)
     path = None if place is None else place.path
-    if one.source is not None and path is None:
-        root = next((root for root in roots if one.source.is_relative_to(root)), one.source.parent)
-        folders = [_decoded(part) for part in one.source.relative_to(root).parts[:-1]]
+    if exported.source is not None and path is None:
+        root = next((root for root in roots if exported.source.is_relative_to(root)), exported.source.parent)
+        folders = [_decode_name(part) for part in exported.source.relative_to(root).parts[:-1]]
         return portable_path([*folders, name])
     folders = names_in(path or TOP)
-    if one.rank == FRONT_PAGE_RANK and folders[-1:] == [PurePosixPath(name).stem]:
+    if exported.rank == FRONT_PAGE_RANK and folders[-1:] == [PurePosixPath(name).stem]:
         folders.pop()  # Its file lay beside the folder.
-    if one.owner != view.me:
-        folders.insert(0, view.name(one.owner)[0])
+    if exported.owner != view.me:
+        folders.insert(0, view.name(exported.owner)[0])
     return f"{portable_path(folders)}/{name}" if folders else name
 
 
-def file_name(one: Exported) -> str:
-    name = one.name if one.source is None else _decoded(one.source.name)
-    if one.is_markdown:
+def file_name(exported: ExportedItem) -> str:
+    name = exported.name if exported.source is None else _decode_name(exported.source.name)
+    if exported.is_markdown:
         if name is not None and text_type(name) == MARKDOWN:
             return portable_name(name)
-        return portable_name(one.title, ".md")
-    return portable_name(name) if name else portable_name(one.title, suffix_for(one.media_type))
+        return portable_name(exported.title, ".md")
+    return portable_name(name) if name else portable_name(exported.title, suffix_for(exported.media_type))
 
 
-def _may_stay(path: str, wanted: str, source: Path | None) -> bool:
+def _can_keep_path(path: str, preferred_path: str, source: Path | None) -> bool:
     """Whether the path of the last export is still one for the item."""
-    if is_numbered(path, wanted):
+    if matches_ignoring_number(path, preferred_path):
         return True
     # Which folder is the top one depends on the last imports.
     if source is None:
         return False
     parts = PurePosixPath(path).parts
-    return parts == tuple(portable_name(_decoded(part)) for part in source.parts)[-len(parts) :]
+    return parts == tuple(portable_name(_decode_name(part)) for part in source.parts)[-len(parts) :]
 
 
-def _target(one: Exported, other: Exported) -> Target:
-    is_as_before = (
-        one.source is not None
+def _build_target(exported: ExportedItem, other: ExportedItem) -> LinkTarget:
+    is_same_relative_path = (
+        exported.source is not None
         and other.source is not None
-        and os.path.relpath(other.source, one.source.parent)
-        == os.path.relpath(other.path, os.path.dirname(one.path) or ".")  # noqa: PTH120 - no real path
+        and os.path.relpath(other.source, exported.source.parent)
+        == os.path.relpath(other.path, os.path.dirname(exported.path) or ".")  # noqa: PTH120 - no real path
     )
-    return Target(other.item, other.title, other.path, is_as_before)
+    return LinkTarget(other.item, other.title, other.path, is_same_relative_path)
 
 
-def _decoded(name: str) -> str:
+def _decode_name(name: str) -> str:
     return os.fsencode(name).decode("utf-8", "replace")

@@ -44,16 +44,22 @@ from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, stored
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
-from pknd.transfer.exporting.contents import MissingContents, pieces
-from pknd.transfer.exporting.folder import ExportFolder, filling
-from pknd.transfer.exporting.front_matter import date_text, front_matter
-from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import CoWritten, Exported, Layout, chosen, lay_out
+from pknd.transfer.exporting.contents import ContentFetcher, read_chunks
+from pknd.transfer.exporting.folder import ExportFolder, finish_or_abort
+from pknd.transfer.exporting.front_matter import format_date, render_front_matter
+from pknd.transfer.exporting.last_copies import LastCopyChecker
+from pknd.transfer.exporting.layout import (
+    CoWrittenFilter,
+    ExportedItem,
+    ExportLayout,
+    build_layout,
+    select_versions,
+)
 from pknd.transfer.exporting.relative_links import with_relative_links
-from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE
 
-BATCH = 100
-_TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
+BATCH_SIZE = 100
+_MAX_TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
 """An import leaves larger texts in their place, with their front matter. They are exported as they are."""
 
 
@@ -70,113 +76,147 @@ class MarkdownExport:
             DomainError: the folder cannot be written, or a filter names nothing.
         """
         store, view = self._env.store, self._people.view
-        folder = await asyncio.to_thread(ExportFolder, Path(request.path), LastCopies(self._env, view))
-        if folder.generated(SEARCH_INDEX):
+        folder = await asyncio.to_thread(ExportFolder, Path(request.path), LastCopyChecker(self._env, view))
+        if folder.has_generated_file(SEARCH_INDEX_FILE):
             problem = f"{request.path} holds a site, whose visitors would get your private notes"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
-        if folder.generated(INDEX_NAME):
+        if folder.has_generated_file(INDEX_NAME):
             problem = f"{request.path} holds a team's export, whose readers would get your private notes"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
-        last = await asyncio.to_thread(folder.last_copy_paths)
-        others = CoWritten(folder.earlier)
+        last_copies = await asyncio.to_thread(folder.last_copy_paths)
+        co_written = CoWrittenFilter(folder.previous_paths)
         layout = await asyncio.to_thread(
-            store.read_blocking, partial(self._lay_out, request, view, folder, last, others)
+            store.read_blocking, partial(self._build_layout, request, view, folder, last_copies, co_written)
         )
         items = list(layout.items.values())
-        absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
-        write = partial(self._write_one, layout, folder, view, absent)
-        async with filling(folder), aclosing(write_items(store, items, folder, absent, write)) as steps:
+        fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
+        write = partial(self._write_item, layout, folder, view, fetcher)
+        async with (
+            finish_or_abort(folder),
+            aclosing(write_items(store, items, folder, fetcher, write)) as steps,
+        ):
             async for progress in steps:
                 yield progress
-        yield folder.summary(len(items), absent.missing.values(), [*absent.notes, *others.notes])
+        yield folder.summary(len(items), fetcher.missing.values(), [*fetcher.notes, *co_written.notes])
 
-    def _lay_out(
+    def _build_layout(
         self,
         request: ExportRequest,
         view: PeopleView,
         folder: ExportFolder,
-        last: set[str],
-        others: CoWritten,
+        last_copies: set[str],
+        co_written: CoWrittenFilter,
         db: sqlite3.Connection,
-    ) -> Layout:
+    ) -> ExportLayout:
         # Thousands of passing entries would bury the user's notes, and an import would keep them for good.
-        kept = (
-            held
-            for held in chosen(db, request, view, now=self._env.now(), takes=others.takes)
-            if held.record.expires is None or not is_feed_entry(db, held)
+        selected = (
+            version
+            for version in select_versions(db, request, view, now=self._env.now(), accepts=co_written.accepts)
+            if version.record.expires is None or not is_feed_entry(db, version)
         )
-        layout = lay_out(db, kept, view, folder.earlier, last)
-        for path in layout.others:
-            folder.keep(path)
+        layout = build_layout(db, selected, view, folder.previous_paths, last_copies)
+        for path in layout.retained_paths:
+            folder.keep_previous(path)
         return layout
 
-    def _write_one(
+    def _write_item(
         self,
-        layout: Layout,
+        layout: ExportLayout,
         folder: ExportFolder,
         view: PeopleView,
-        absent: MissingContents,
-        one: Exported,
-        held: StoredRecord,
+        fetcher: ContentFetcher,
+        exported: ExportedItem,
+        version: StoredRecord,
     ) -> None:
-        store, item, unshown = self._env.store, body_of(held.record), absent.unshown.get(one.row, "")
-        if has_fields(one):
+        store, item, version_warning = (
+            self._env.store,
+            body_of(version.record),
+            fetcher.version_warnings.get(exported.row, ""),
+        )
+        if has_front_matter(exported):
             data = store.read_blocking(
-                partial(self._text, one=one, held=held, layout=layout, view=view, unshown=unshown)
+                partial(
+                    self._render_markdown,
+                    exported=exported,
+                    version=version,
+                    layout=layout,
+                    view=view,
+                    version_warning=version_warning,
+                )
             )
-            folder.write(one.path, one.item, data, time=one.time)
-        elif joined := store.read_blocking(lambda db: merged_text(db, store.files, held)):
+            folder.write(exported.path, exported.item, data, time=exported.time)
+        elif merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
             data = store.read_blocking(
-                lambda db: joined.with_hidden_comments(db, store.files, view.me)
+                lambda db: merged.with_hidden_comments(db, store.files, view.me)
             ).encode()
-            folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
+            folder.write(
+                exported.path,
+                exported.item,
+                data,
+                time=exported.time,
+                fields=_export_fields(exported, version, item, view),
+            )
         elif item.payload is not None and (
-            hidden := store.read_blocking(lambda db: insertions_of(db, held.record))
+            hidden_comments := store.read_blocking(lambda db: insertions_of(db, version.record))
         ):
-            data = inserted(b"".join(pieces(store, item.payload)), hidden)
-            folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
-        elif item.payload is not None and not folder.has(
-            one.path, one.item, size=item.payload.size, time=one.time
+            data = inserted(b"".join(read_chunks(store, item.payload)), hidden_comments)
+            folder.write(
+                exported.path,
+                exported.item,
+                data,
+                time=exported.time,
+                fields=_export_fields(exported, version, item, view),
+            )
+        elif item.payload is not None and not folder.keep_if_unchanged(
+            exported.path, exported.item, size=item.payload.size, time=exported.time
         ):
-            content = pieces(store, item.payload)
-            folder.write(one.path, one.item, content, time=one.time, fields=_fields(one, held, item, view))
+            content = read_chunks(store, item.payload)
+            folder.write(
+                exported.path,
+                exported.item,
+                content,
+                time=exported.time,
+                fields=_export_fields(exported, version, item, view),
+            )
 
-    def _text(
+    def _render_markdown(
         self,
         db: sqlite3.Connection,
-        one: Exported,
-        held: StoredRecord,
-        layout: Layout,
+        exported: ExportedItem,
+        version: StoredRecord,
+        layout: ExportLayout,
         view: PeopleView,
-        unshown: str,
+        version_warning: str,
     ) -> bytes:
         """The text of an item with its fields, and with what was said about it."""
-        item, files = body_of(held.record), self._env.store.files
-        shared, joined, meant, linked = shared_text(db, files, held)
+        item, files = body_of(version.record), self._env.store.files
+        shared, merged, item_by_link, linked = read_shared_text(db, files, version)
         targets = [
-            target for target in layout.targets(one, linked) if _may_name(db, held, shared, target.item)
+            target
+            for target in layout.link_targets(exported, linked)
+            if _can_link_by_path(db, version, shared, target.item)
         ]
-        text, others = with_relative_links(
-            joined.with_hidden_comments(db, files, view.me)
-            if joined
-            else restore_own_comments(db, files, held, shared, view.me),
-            one.path,
+        text, extra_links = with_relative_links(
+            merged.with_hidden_comments(db, files, view.me)
+            if merged
+            else restore_own_comments(db, files, version, shared, view.me),
+            exported.path,
             targets,
-            meant=meant,
-            leads_to=partial(layout.meant, path=one.path),
+            item_by_link=item_by_link,
+            resolve_link=partial(layout.resolve_link, path=exported.path),
         )
-        fields = front_matter(
-            cid_text(one.item),
-            _fields(one, held, item, view),
-            author=None if one.owner == view.me else view.name(one.owner)[0],
-            aliases=one.aliases,
-            links=others,
+        fields = render_front_matter(
+            cid_text(exported.item),
+            _export_fields(exported, version, item, view),
+            author=None if exported.owner == view.me else view.name(exported.owner)[0],
+            aliases=exported.aliases,
+            links=extra_links,
         )
-        remarks = _remarks_text(db, files, one.item, view, now=self._env.now())
-        if (web_page := saved_page(db, held.record)) is not None:
+        remarks = _render_remarks(db, files, exported.item, view, now=self._env.now())
+        if (web_page := saved_page(db, version.record)) is not None:
             remarks = (remarks or REMARKS_MARK) + _web_page_section(web_page)
-        if unshown:
-            remarks = f"{remarks or REMARKS_MARK}\n## Other versions\n\n{unshown}\n"
+        if version_warning:
+            remarks = f"{remarks or REMARKS_MARK}\n## Other versions\n\n{version_warning}\n"
         if not remarks and REMARKS_MARK in text:
             remarks = REMARKS_MARK
         return (fields + text + remarks).encode("utf-8", "replace")
@@ -184,90 +224,97 @@ class MarkdownExport:
 
 async def write_items(
     store: Store,
-    items: Sequence[Exported],
+    items: Sequence[ExportedItem],
     folder: ExportFolder,
-    absent: MissingContents,
-    write: Callable[[Exported, StoredRecord], None],
+    fetcher: ContentFetcher,
+    write: Callable[[ExportedItem, StoredRecord], None],
 ) -> AsyncGenerator[Progress, None]:
     """Fetch contents, and call `write` in a thread. An item without its content keeps its earlier file."""
 
-    def write_batch(batch: Sequence[Exported]) -> None:
-        for one in batch:
-            if one.row in absent.earlier and folder.has_later(one.path, one.time):
-                absent.missing[one.row] = FileNote(
-                    one.title, "its file stays, since it may have a newer text"
+    def write_batch(batch: Sequence[ExportedItem]) -> None:
+        for exported in batch:
+            if exported.row in fetcher.outdated_rows and folder.has_newer_file(exported.path, exported.time):
+                fetcher.missing[exported.row] = FileNote(
+                    exported.title, "its file stays, since it may have a newer text"
                 )
             try:
-                if one.row not in absent.missing:
-                    write(one, _version(store, one))
+                if exported.row not in fetcher.missing:
+                    write(exported, _load_version(store, exported))
             except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
-                absent.missing[one.row] = FileNote(one.title, str(error))
-            if one.row in absent.missing:
-                folder.keep(one.path)
+                fetcher.missing[exported.row] = FileNote(exported.title, str(error))
+            if exported.row in fetcher.missing:
+                folder.keep_previous(exported.path)
 
-    for at in range(0, len(items), BATCH):
-        batch = items[at : at + BATCH]
-        async for progress in absent.fetch(batch):
+    for start in range(0, len(items), BATCH_SIZE):
+        batch = items[start : start + BATCH_SIZE]
+        async for progress in fetcher.fetch(batch):
             yield progress
         await asyncio.to_thread(write_batch, batch)
-        yield Progress(at + len(batch), len(items), batch[-1].path)
+        yield Progress(start + len(batch), len(items), batch[-1].path)
 
 
-def _version(store: Store, one: Exported) -> StoredRecord:
-    held = store.read_blocking(lambda db: get_by_rowid(db, one.row))
-    if held is None or not isinstance(held.record.body, Item):
+def _load_version(store: Store, exported: ExportedItem) -> StoredRecord:
+    version = store.read_blocking(lambda db: get_by_rowid(db, exported.row))
+    if version is None or not isinstance(version.record.body, Item):
         raise LookupError("it was deleted meanwhile")
-    return held
+    return version
 
 
-def has_fields(one: Exported) -> bool:
+def has_front_matter(exported: ExportedItem) -> bool:
     """Tell whether an item's file gets front matter."""
-    return one.is_markdown and (one.size or 0) <= _TEXT_BYTES
+    return exported.is_markdown and (exported.size or 0) <= _MAX_TEXT_BYTES
 
 
 class SharedText(NamedTuple):
     """A text as its readers have it, with the item that each link means, and all that it links to."""
 
     text: str
-    joined: ItemText | None
-    meant: dict[str, Cid]
-    linked: tuple[Cid, ...]
+    merged: ItemText | None
+    item_by_link: dict[str, Cid]
+    linked_items: tuple[Cid, ...]
 
 
-def shared_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -> SharedText:
-    text, records = "", [held.record]
-    if joined := merged_text(db, files, held):
-        text, records = joined.text, [version.record for version in reversed(joined.versions)]
-    elif (payload := body_of(held.record).payload) is not None:
+def read_shared_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> SharedText:
+    text, records = "", [version.record]
+    if merged := merged_text(db, files, version):
+        text, records = merged.text, [version.record for version in reversed(merged.versions)]
+    elif (payload := body_of(version.record).payload) is not None:
         text = read_payload(db, files, payload).decode("utf-8", "replace")
-    meant = {href: cid for record in records for href, cid in targets_in(db, record, text).items()}
-    return SharedText(text, joined, meant, (*linked_ids(db, held.record), *meant.values()))
+    item_by_link = {href: cid for record in records for href, cid in targets_in(db, record, text).items()}
+    return SharedText(text, merged, item_by_link, (*linked_ids(db, version.record), *item_by_link.values()))
 
 
-def _may_name(db: sqlite3.Connection, held: StoredRecord, text: str, target: Cid) -> bool:
+def _can_link_by_path(db: sqlite3.Connection, version: StoredRecord, text: str, target: Cid) -> bool:
     """Tell whether a link may become a path. That would give away the title of an item for fewer people."""
     if cid_text(target) not in text:
         return True
-    readers = held.record.audience or PUBLIC
+    readers = version.record.audience or PUBLIC
     return not any(
-        widens_audience(one.record.audience or PUBLIC, readers) for one in stored_versions(db, target)
+        widens_audience(target_version.record.audience or PUBLIC, readers)
+        for target_version in stored_versions(db, target)
     )
 
 
-def _fields(one: Exported, held: StoredRecord, item: Item, view: PeopleView) -> NotedFields:
+def _export_fields(
+    exported: ExportedItem, version: StoredRecord, item: Item, view: PeopleView
+) -> NotedFields:
     """The fields of an item. Others' items for some people are private here: an import of the export must
     not give them to the user's own circle."""
-    record = held.record
+    record = version.record
     audience = audience_label(view, record.audience or PUBLIC)
-    if one.owner != view.me and audience != PUBLIC:
+    if exported.owner != view.me and audience != PUBLIC:
         audience = PRIVATE
-    return NotedFields(one.title, record.kind, audience, one.tags, item.lang, record.dated, item.url)
+    return NotedFields(
+        exported.title, record.kind, audience, exported.tags, item.lang, record.dated, item.url
+    )
 
 
-def _remarks_text(db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, *, now: int) -> str:
+def _render_remarks(
+    db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, *, now: int
+) -> str:
     """Write what was said about an item as Markdown; empty where that is nothing. `now` in ms since 1970."""
-    said = remarks_on(db, item, now=now)
-    if not said.comments and not said.ratings:
+    remarks = remarks_on(db, item, now=now)
+    if not remarks.comments and not remarks.ratings:
         return ""
     return REMARKS_MARK + "\n" + "\n\n".join(_remark_parts(db, files, item, view, now)) + "\n"
 
@@ -277,31 +324,38 @@ def _web_page_section(page: SavedPage) -> str:
     if page.is_markdown:
         return f"\n## Saved page\n\n{quoted(page.text.replace(REMARKS_MARK.strip(), ''))}\n"
     text = page.text
-    return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
+    return (
+        "\n## Saved page\n\n"
+        + "\n>\n".join(f"> {_escape_markdown(line)}" for line in text.splitlines())
+        + "\n"
+    )
 
 
 def _remark_parts(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, now: int
 ) -> Iterator[str]:
-    said = remarks_on(db, item, now=now)
-    if said.comments:
+    remarks = remarks_on(db, item, now=now)
+    if remarks.comments:
         yield "## Comments"
-        held = {one.record.id for one in stored_versions(db, item)}
-        for one in describe_comments(db, said.comments, view, versions=held, files=files):
-            yield comment_text(one.author_name, date_text(one.time)[:10], one.quote, one.text)
-    if said.ratings:
+        version_ids = {version.record.id for version in stored_versions(db, item)}
+        for comment in describe_comments(db, remarks.comments, view, versions=version_ids, files=files):
+            yield render_comment(
+                comment.author_name, format_date(comment.time)[:10], comment.quote, comment.text
+            )
+    if remarks.ratings:
         yield "## Ratings"
         yield "\n".join(
-            f"- {_escaped(one.author_name)}: {one.value} of 5" for one in summarise_ratings(said, view).by
+            f"- {_escape_markdown(rating.author_name)}: {rating.value} of 5"
+            for rating in summarise_ratings(remarks, view).by
         )
 
 
-def comment_text(author: str, date: str, quote: Quote | None, text: str) -> str:
+def render_comment(author: str, date: str, quote: Quote | None, text: str) -> str:
     """Write a comment as a quotation below its writer's name."""
-    passage = [] if quote is None else [f"> {_escaped(quote.exact)}", ""]
+    passage = [] if quote is None else [f"> {_escape_markdown(quote.exact)}", ""]
     lines = (f"> {line}".rstrip() for line in (*passage, *text.splitlines()))
-    return f"{_escaped(author)}, {date}:\n\n" + "\n".join(lines)
+    return f"{_escape_markdown(author)}, {date}:\n\n" + "\n".join(lines)
 
 
-def _escaped(text: str) -> str:
+def _escape_markdown(text: str) -> str:
     return "".join(f"\\{char}" if char in "\\`*_[]<>" else char for char in " ".join(text.split()))

@@ -41,14 +41,14 @@ from pknd.storage.store.sources.served_feeds import (
     stop_serving,
 )
 from pknd.storage.store.store import Store
-from pknd.transfer.exporting.feed_writer import FeedWriter, may_have
+from pknd.transfer.exporting.feed_writer import FeedWriter, is_allowed_in_feed
 from pknd.transfer.exporting.file_names import portable_name
-from pknd.transfer.exporting.last_copies import feed_holds_more
+from pknd.transfer.exporting.last_copies import is_last_copy_feed
 
-_FETCH_SECONDS = 30.0
+_FETCH_TIMEOUT_S = 30.0
 _ID_CHARS = 10
 _SECRET_BYTES = 24
-_CONTENT_SECONDS = 30.0
+_CONTENT_TIMEOUT_S = 30.0
 
 
 class FeedExport:
@@ -66,25 +66,25 @@ class FeedExport:
         folder = path.with_name(f"{path.stem}-files")
         media: dict[str, ItemDetail] = {}
 
-        def address(item: ItemDetail) -> str:
-            name = _name(item)
+        def content_url(item: ItemDetail) -> str:
+            name = _media_file_name(item)
             media[name] = item
             return request.base + quote(f"{folder.name}/{name}")
 
-        chosen = await self._writer.choose(request.choice)
+        selection = await self._writer.select_items(request.choice)
         url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
-        text, entries = await self._writer.write(chosen, address, url=url)
+        text, entry_count = await self._writer.write(selection, content_url, url=url)
         missing = []
         try:
             for number, (name, item) in enumerate(media.items()):
                 yield Progress(number, len(media), item.title)
                 folder.mkdir(exist_ok=True)
-                if not await self._save(item, folder / name):
+                if not await self._save_content(item, folder / name):
                     missing.append(item.title)
-            earlier = None
-            if await self._store.read(lambda db: feed_holds_more(db, path)):
-                earlier = shown(await asyncio.to_thread(set_aside, path))
-            await self._writer.note_saved(text, request.choice)
+            backup_path = None
+            if await self._store.read(lambda db: is_last_copy_feed(db, path)):
+                backup_path = shown(await asyncio.to_thread(set_aside, path))
+            await self._writer.record_saved_feed(text, request.choice)
             # The feed comes last, so that it never names what is not there yet.
             await asyncio.to_thread(replace_file, path, text, sync=False)
         except OSError as error:
@@ -94,38 +94,40 @@ class FeedExport:
                 "choose another place",
             ) from error
         yield ExportedFeed(
-            str(path), entries, len(media), str(folder) if media else None, tuple(missing), earlier
+            str(path), entry_count, len(media), str(folder) if media else None, tuple(missing), backup_path
         )
 
-    async def _save(self, item: ItemDetail, path: Path) -> bool:
+    async def _save_content(self, item: ItemDetail, path: Path) -> bool:
         """Save a content, unless it lies there already; whether it could be had."""
         if path.exists() and path.stat().st_size == item.size:
             return True
         try:
-            content = await self._writer.items.payload(item.id, timeout_s=_FETCH_SECONDS, saves=True)
+            content = await self._writer.items.payload(item.id, timeout_s=_FETCH_TIMEOUT_S, saves=True)
             async with aclosing(content.chunks) as chunks:
-                with Replacement(path) as new:
+                with Replacement(path) as replacement:
                     async for chunk in chunks:
-                        await asyncio.to_thread(new.file.write, chunk)
-                    new.commit(sync=False)
+                        await asyncio.to_thread(replacement.file.write, chunk)
+                    replacement.commit(sync=False)
         except DomainError:
             return False
         return True
 
 
-def _name(item: ItemDetail) -> str:
+def _media_file_name(item: ItemDetail) -> str:
     """Name a file by its item, so that it keeps its address."""
-    ending = PurePath(item.name or "").suffix or suffix_for(item.media_type or "")
-    return portable_name(item.id[-_ID_CHARS:], ending)
+    extension = PurePath(item.name or "").suffix or suffix_for(item.media_type or "")
+    return portable_name(item.id[-_ID_CHARS:], extension)
 
 
 class OwnFeeds:
-    """`site` starts the web interface's server, and returns its address."""
+    """`start_site` starts the web interface's server, and returns its address."""
 
-    def __init__(self, env: Environment, writer: FeedWriter, site: Callable[[], Awaitable[str]]) -> None:
+    def __init__(
+        self, env: Environment, writer: FeedWriter, start_site: Callable[[], Awaitable[str]]
+    ) -> None:
         self._env = env
         self._writer = writer
-        self._site = site
+        self._start_site = start_site
 
     def export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
         return FeedExport(self._env.store, self._writer).run(request)
@@ -133,18 +135,18 @@ class OwnFeeds:
     async def serve(self, choice: FeedChoice) -> ServedFeed:
         """Serve a feed from now on, also after a restart."""
         # A filter that names nothing is refused now, and not when a reader asks.
-        await self._writer.choose(choice)
+        await self._writer.select_items(choice)
         secret = urlsafe_b64encode(self._env.random_bytes(_SECRET_BYTES)).decode()
         text, now = json.dumps(to_json(choice, defaults=False), sort_keys=True), self._env.now()
         stored = await self._env.store.write(lambda db: serve_feed(db, secret, text, now=now))
         await self._env.store.pause.allow(f"feed {stored.number}")
-        return _shape(stored, await self._site())
+        return _to_served_feed(stored, await self._start_site())
 
-    async def served(self) -> ServedFeeds:
+    async def list_served(self) -> ServedFeeds:
         """List the feeds that are served."""
-        found = await self._env.store.read(served_feeds)
-        site = await self._site() if found else ""
-        return ServedFeeds(tuple(_shape(one, site) for one in found))
+        stored_feeds = await self._env.store.read(served_feeds)
+        site = await self._start_site() if stored_feeds else ""
+        return ServedFeeds(tuple(_to_served_feed(stored, site) for stored in stored_feeds))
 
     async def stop(self, number: int) -> ServedFeed:
         """Stop serving a feed. Its address never works again.
@@ -152,71 +154,75 @@ class OwnFeeds:
         Raises:
             DomainError: there is no such feed.
         """
-        found = next((one for one in (await self.served()).feeds if one.number == number), None)
+        found = next((feed for feed in (await self.list_served()).feeds if feed.number == number), None)
         if found is None:
             raise DomainError(ErrorCode.BAD_REFERENCE, f"no feed with the number {number} is served")
         await self._env.store.write(lambda db: stop_serving(db, number))
         return found
 
-    async def read(self, secret: str, known: str | None) -> tuple[str, bytes | None, str]:
+    async def read(self, secret: str, known_etag: str | None) -> tuple[str, bytes | None, str]:
         """Return the mark of a served feed, its text unless the reader knows that mark, and its type.
 
         Raises:
             DomainError: no feed has this secret.
         """
-        choice, site = await self._choice(secret), await self._site()
-        chosen = await self._writer.choose(choice)
+        choice, site = await self._load_choice(secret), await self._start_site()
+        selection = await self._writer.select_items(choice)
         media_type = "application/rss+xml" if choice.podcast else "application/atom+xml"
-        if chosen.mark == known:
-            return chosen.mark, None, media_type
+        if selection.etag == known_etag:
+            return selection.etag, None, media_type
 
-        def address(item: ItemDetail) -> str:
+        def content_url(item: ItemDetail) -> str:
             # Apple's player wants a plain name with a suffix.
-            name = _name(item) if choice.podcast else item.name or "content"
-            return f"{site}{_path(secret)}/{item.id}/{quote(name, safe='')}"
+            name = _media_file_name(item) if choice.podcast else item.name or "content"
+            return f"{site}{_feed_url_path(secret)}/{item.id}/{quote(name, safe='')}"
 
-        url = f"{site}{_path(secret)}/feed.xml"
-        text, _ = await self._writer.write(chosen, address, url=url)
-        return chosen.mark, text, media_type
+        url = f"{site}{_feed_url_path(secret)}/feed.xml"
+        text, _ = await self._writer.write(selection, content_url, url=url)
+        return selection.etag, text, media_type
 
-    async def content(self, secret: str, item: str, *, first: int, last: int | None) -> PayloadContent:
+    async def read_content(self, secret: str, item: str, *, first: int, last: int | None) -> PayloadContent:
         """Read the content of an item that a served feed may have.
 
         Raises:
             DomainError: no feed has this secret, or the item is not for its readers.
         """
-        choice = await self._choice(secret)
+        choice = await self._load_choice(secret)
         if item_id_in_link(f"pkn:{item}") is None:
             # The answer would tell which titles exist.
-            raise _unknown()
-        found = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_SECONDS)
+            raise _no_such_feed_error()
+        detail = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_TIMEOUT_S)
         # A short reference could be guessed, and would open items that are not in this feed.
-        if item not in (found.id, found.item) or not may_have(self._writer.labelled(choice), found.audience):
-            raise _unknown()
-        return await self._writer.items.payload(found.id, timeout_s=_CONTENT_SECONDS, first=first, last=last)
+        if item not in (detail.id, detail.item) or not is_allowed_in_feed(
+            self._writer.normalise_audience(choice), detail.audience
+        ):
+            raise _no_such_feed_error()
+        return await self._writer.items.payload(
+            detail.id, timeout_s=_CONTENT_TIMEOUT_S, first=first, last=last
+        )
 
-    async def _choice(self, secret: str) -> FeedChoice:
-        def work(db: sqlite3.Connection) -> StoredServedFeed | None:
+    async def _load_choice(self, secret: str) -> FeedChoice:
+        def read_feed(db: sqlite3.Connection) -> StoredServedFeed | None:
             return served_feed_by_secret(db, secret)
 
-        found = await self._env.store.read(work)
-        if found is None or self._env.store.pause.is_blocked(f"feed {found.number}"):
-            raise _unknown()
-        return from_json(FeedChoice, json.loads(found.filter_json))
+        stored = await self._env.store.read(read_feed)
+        if stored is None or self._env.store.pause.is_blocked(f"feed {stored.number}"):
+            raise _no_such_feed_error()
+        return from_json(FeedChoice, json.loads(stored.filter_json))
 
 
-def _path(secret: str) -> str:
+def _feed_url_path(secret: str) -> str:
     return f"/feeds/{secret}"
 
 
-def _shape(stored: StoredServedFeed, site: str) -> ServedFeed:
+def _to_served_feed(stored: StoredServedFeed, site: str) -> ServedFeed:
     return ServedFeed(
         stored.number,
-        f"{site}{_path(stored.secret)}/feed.xml",
+        f"{site}{_feed_url_path(stored.secret)}/feed.xml",
         from_json(FeedChoice, json.loads(stored.filter_json)),
         stored.created_at,
     )
 
 
-def _unknown() -> DomainError:
+def _no_such_feed_error() -> DomainError:
     return DomainError(ErrorCode.NO_SUCH_ITEM, "there is no such feed", "the address may have been revoked")

@@ -29,15 +29,15 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.transfer.exporting.contents import MissingContents, pieces
-from pknd.transfer.exporting.file_names import FreePaths, portable_name
-from pknd.transfer.exporting.folder import ExportFolder, filling
-from pknd.transfer.exporting.front_matter import front_matter
-from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import Exported, Layout
-from pknd.transfer.exporting.markdown import comment_text, has_fields, shared_text, write_items
+from pknd.transfer.exporting.contents import ContentFetcher, read_chunks
+from pknd.transfer.exporting.file_names import PathAllocator, portable_name
+from pknd.transfer.exporting.folder import ExportFolder, finish_or_abort
+from pknd.transfer.exporting.front_matter import render_front_matter
+from pknd.transfer.exporting.last_copies import LastCopyChecker
+from pknd.transfer.exporting.layout import ExportedItem, ExportLayout
+from pknd.transfer.exporting.markdown import has_front_matter, read_shared_text, render_comment, write_items
 from pknd.transfer.exporting.relative_links import with_relative_links
-from pknd.transfer.exporting.team_layout import TeamLayout, own_name
+from pknd.transfer.exporting.team_layout import TeamLayout, shareable_name
 
 
 class TeamExport:
@@ -45,8 +45,8 @@ class TeamExport:
 
     def __init__(self, env: Environment, view: PeopleView, contents: ContentReader) -> None:
         self._env, self._view, self._contents = env, view, contents
-        self._layout = Layout(())
-        self._parts: dict[Cid, TeamLayout] = {}
+        self._layout = ExportLayout(())
+        self._team_layouts: dict[Cid, TeamLayout] = {}
 
     async def run(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
         """Write the team's items, with progress and the summary last.
@@ -54,106 +54,143 @@ class TeamExport:
         Raises:
             DomainError: there is no such team or section, or the folder cannot be used.
         """
-        team, sections = _named(request, self._view)
-        folder = await asyncio.to_thread(self._open, Path(request.path), team)
-        parts = await asyncio.to_thread(self._env.store.read_blocking, partial(self._lay_out, team, sections))
+        team, sections = _find_team_and_sections(request, self._view)
+        folder = await asyncio.to_thread(self._open_folder, Path(request.path), team)
+        layouts = await asyncio.to_thread(
+            self._env.store.read_blocking, partial(self._build_layouts, team, sections)
+        )
         items = list(self._layout.items.values())
-        absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
-        writing = write_items(self._env.store, items, folder, absent, partial(self._write, folder, absent))
-        async with filling(folder), aclosing(writing):
+        fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
+        steps = write_items(
+            self._env.store, items, folder, fetcher, partial(self._write_item, folder, fetcher)
+        )
+        async with finish_or_abort(folder), aclosing(steps):
             # First, so that an interrupted export is known as one too.
-            await asyncio.to_thread(self._write_indexes, folder, parts)
-            async for progress in writing:
+            await asyncio.to_thread(self._write_indexes, folder, layouts)
+            async for progress in steps:
                 yield progress
         left_out = [
             FileNote(section.name, "this section is left out, since you did not name it")
             for section in self._view.sections_of(team.id)
             if section not in sections
         ]
-        yield folder.summary(len(items), absent.missing.values(), [*left_out, *absent.notes])
+        yield folder.summary(len(items), fetcher.missing.values(), [*left_out, *fetcher.notes])
 
-    def _open(self, path: Path, team: AnyCircle) -> ExportFolder:
+    def _open_folder(self, path: Path, team: AnyCircle) -> ExportFolder:
         """Open a folder that is empty or has this team's export, since people hand on all of it."""
-        folder = ExportFolder(path, LastCopies(self._env, self._view))
+        folder = ExportFolder(path, LastCopyChecker(self._env, self._view))
         with suppress(OSError, CaptureError):
-            if all(one.name.startswith(".") for one in path.iterdir()):
+            if all(child.name.startswith(".") for child in path.iterdir()):
                 return folder
             if read_index((path / INDEX_NAME).read_bytes(), "").team == team.id:
                 return folder
         problem = f"{path} has other files than an export of {team.name}"
         raise DomainError(ErrorCode.CONFLICT, problem, "choose a new folder")
 
-    def _lay_out(
+    def _build_layouts(
         self, team: AnyCircle, sections: Sequence[AnyCircle], db: sqlite3.Connection
     ) -> list[TeamLayout]:
-        free, now = FreePaths(), self._env.now()
-        parts = [TeamLayout(db, self._env.store.files, team, "", free, self._view, now)]
+        allocator, now = PathAllocator(), self._env.now()
+        layouts = [TeamLayout(db, self._env.store.files, team, "", allocator, self._view, now)]
         for section in sections:
-            top = free.take(portable_name(f"Section {section.name}"))
-            parts.append(
-                TeamLayout(db, self._env.store.files, section, f"{top}/", FreePaths(), self._view, now)
+            section_folder = allocator.allocate(portable_name(f"Section {section.name}"))
+            layouts.append(
+                TeamLayout(
+                    db, self._env.store.files, section, f"{section_folder}/", PathAllocator(), self._view, now
+                )
             )
-        for part in parts:
-            for one in part.items.values():
-                self._layout.add(one)
-                self._parts[one.item] = part
-        return parts
+        for layout in layouts:
+            for exported in layout.items.values():
+                self._layout.add(exported)
+                self._team_layouts[exported.item] = layout
+        return layouts
 
-    def _write_indexes(self, folder: ExportFolder, parts: Sequence[TeamLayout]) -> None:
-        for part in parts:
-            files = {INDEX_NAME: write_index(part.index), part.index.contents: part.contents.encode()}
+    def _write_indexes(self, folder: ExportFolder, layouts: Sequence[TeamLayout]) -> None:
+        for layout in layouts:
+            files = {
+                INDEX_NAME: write_index(layout.index),
+                layout.index.contents: layout.table_of_contents.encode(),
+            }
             for name, data in files.items():
                 fields = NotedFields(name, "file", PRIVATE)
-                folder.write(part.top + name, None, data, time=self._env.now(), fields=fields)
+                folder.write(layout.prefix + name, None, data, time=self._env.now(), fields=fields)
 
-    def _write(
-        self, folder: ExportFolder, absent: MissingContents, one: Exported, held: StoredRecord
+    def _write_item(
+        self, folder: ExportFolder, fetcher: ContentFetcher, exported: ExportedItem, version: StoredRecord
     ) -> None:
         store, file, payload = (
             self._env.store,
-            self._parts[one.item].files[one.item],
-            body_of(held.record).payload,
+            self._team_layouts[exported.item].files[exported.item],
+            body_of(version.record).payload,
         )
-        write = partial(folder.write, one.path, one.item, time=one.time, version=held.record.id)
-        if has_fields(one):
-            write(store.read_blocking(partial(self._text, one, held, file, absent.unshown.get(one.row, ""))))
-        elif joined := store.read_blocking(lambda db: merged_text(db, store.files, held)):
-            write(joined.text.encode(), fields=file.fields)
-        elif payload is not None and not folder.has(one.path, one.item, size=payload.size, time=one.time):
-            write(pieces(store, payload), fields=file.fields)
+        write = partial(
+            folder.write, exported.path, exported.item, time=exported.time, version=version.record.id
+        )
+        if has_front_matter(exported):
+            write(
+                store.read_blocking(
+                    partial(
+                        self._render_markdown,
+                        exported,
+                        version,
+                        file,
+                        fetcher.version_warnings.get(exported.row, ""),
+                    )
+                )
+            )
+        elif merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
+            write(merged.text.encode(), fields=file.fields)
+        elif payload is not None and not folder.keep_if_unchanged(
+            exported.path, exported.item, size=payload.size, time=exported.time
+        ):
+            write(read_chunks(store, payload), fields=file.fields)
 
-    def _text(
-        self, one: Exported, held: StoredRecord, file: TeamFile, unshown: str, db: sqlite3.Connection
+    def _render_markdown(
+        self,
+        exported: ExportedItem,
+        version: StoredRecord,
+        file: TeamFile,
+        version_warning: str,
+        db: sqlite3.Connection,
     ) -> bytes:
-        shared = shared_text(db, self._env.store.files, held)
+        shared = read_shared_text(db, self._env.store.files, version)
         # A path would tell the team the title of a section's page.
-        readable = ("", self._parts[one.item].top)
-        text, others = with_relative_links(
+        readable_prefixes = ("", self._team_layouts[exported.item].prefix)
+        text, extra_links = with_relative_links(
             without_comments(shared.text),
-            one.path,
-            [to for to in self._layout.targets(one, shared.linked) if self._parts[to.item].top in readable],
-            meant=shared.meant,
-            leads_to=partial(self._layout.meant, path=one.path),
+            exported.path,
+            [
+                target
+                for target in self._layout.link_targets(exported, shared.linked_items)
+                if self._team_layouts[target.item].prefix in readable_prefixes
+            ],
+            item_by_link=shared.item_by_link,
+            resolve_link=partial(self._layout.resolve_link, path=exported.path),
         )
-        fields = front_matter(file.item, file.fields, author=own_name(self._view, one.owner), links=others)
+        fields = render_front_matter(
+            file.item, file.fields, author=shareable_name(self._view, exported.owner), links=extra_links
+        )
         remarks = ["## Comments"] * bool(file.comments)
-        remarks += [comment_text(said.author, said.date, said.quote, said.text) for said in file.comments]
-        remarks += ["## Other versions", unshown] * bool(unshown)
+        remarks += [
+            render_comment(comment.author, comment.date, comment.quote, comment.text)
+            for comment in file.comments
+        ]
+        remarks += ["## Other versions", version_warning] * bool(version_warning)
         if remarks or REMARKS_MARK in text:
             text += REMARKS_MARK + "".join(f"\n{part}\n" for part in remarks)
         return (fields + text).encode("utf-8", "replace")
 
 
-def _named(request: ExportRequest, view: PeopleView) -> tuple[AnyCircle, list[AnyCircle]]:
+def _find_team_and_sections(request: ExportRequest, view: PeopleView) -> tuple[AnyCircle, list[AnyCircle]]:
     if request.circle is None:
         raise DomainError(ErrorCode.BAD_REQUEST, "a section goes along with its team", "name the team too")
     if request.author or request.tags or request.kind or request.since is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, "a team is exported whole", "leave out the filters")
     team = find_circle(view, request.circle)
-    own = {section.id: section for section in view.sections_of(team.id)}
+    own_sections = {section.id: section for section in view.sections_of(team.id)}
     for name in request.sections:
-        if not match_circles(own, view, name):
+        if not match_circles(own_sections, view, name):
             problem = f'you are in no section "{name}" of {team.name}'
             raise DomainError(ErrorCode.NO_SUCH_CIRCLE, problem, NextStep(Step.LIST_CIRCLES))
-    named = {find_circle(view, name, own).id for name in request.sections}
-    return team, [own[section] for section in sorted(named)]
+    section_ids = {find_circle(view, name, own_sections).id for name in request.sections}
+    return team, [own_sections[section] for section in sorted(section_ids)]

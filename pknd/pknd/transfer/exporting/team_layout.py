@@ -37,116 +37,128 @@ from pknd.storage.store.records.places import FRONT_PAGE_NAMES, place_of
 from pknd.storage.store.records.remarks import first_version_id, remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import Folder, whole_tree_reader
-from pknd.transfer.exporting.file_names import FreePaths, portable_path
-from pknd.transfer.exporting.front_matter import date_text
-from pknd.transfer.exporting.layout import Exported, chosen, described, file_name
-from pknd.transfer.exporting.relative_links import relative
+from pknd.transfer.exporting.file_names import PathAllocator, portable_path
+from pknd.transfer.exporting.front_matter import format_date
+from pknd.transfer.exporting.layout import ExportedItem, describe_item, file_name, select_versions
+from pknd.transfer.exporting.relative_links import relative_url
 
-_CONTENTS = "SUMMARY.md"
-_ATTACHMENTS = "attachments"
+_TOC_FILE_NAME = "SUMMARY.md"
+_ATTACHMENTS_FOLDER = "attachments"
 """The folder of pictures that were added in the editor, and have no place in the tree."""
 
 
 class TeamLayout:
-    """One team or section, whose paths begin with `top`. The constructor blocks."""
+    """One team or section, whose paths begin with `prefix`. The constructor blocks."""
 
     def __init__(
         self,
         db: sqlite3.Connection,
         blocks: BlockFiles,
         team: AnyCircle,
-        top: str,
-        free: FreePaths,
+        prefix: str,
+        allocator: PathAllocator,
         view: PeopleView,
         now: int,
     ) -> None:
-        self.top, self._blocks = top, blocks
-        self.items: dict[Cid, Exported] = {}
+        self.prefix, self._blocks = prefix, blocks
+        self.items: dict[Cid, ExportedItem] = {}
         self.files: dict[Cid, TeamFile] = {}
         self._db, self._team, self._view, self._now = db, team, view, now
-        self._reader = whole_tree_reader(db, team.id, view.me, now)
+        self._tree = whole_tree_reader(db, team.id, view.me, now)
         self._folders: dict[str, TeamFolder] = {}
-        free.take(top + INDEX_NAME)
-        found = chosen(db, ExportRequest("", everybody=True), view, now=now, audience=team.id)
+        allocator.allocate(prefix + INDEX_NAME)
+        selected = select_versions(db, ExportRequest("", everybody=True), view, now=now, audience=team.id)
         # By id, so that namesakes keep their numbers when one is edited.
-        for held in sorted(found, key=lambda held: held.record.item_id):
-            self._add(held, free)
-        self.contents = f"# {literal(team.name)}\n\n" + "".join(self._outline(TOP, ""))
+        for version in sorted(selected, key=lambda version: version.record.item_id):
+            self._add_item(version, allocator)
+        self.table_of_contents = f"# {literal(team.name)}\n\n" + "".join(self._build_outline(TOP, ""))
         self.index = TeamIndex(
             team.id,
             team.name,
-            {self.items[item].path.removeprefix(top): file for item, file in self.files.items()},
+            {self.items[item].path.removeprefix(prefix): file for item, file in self.files.items()},
             self._folders,
-            free.take(top + _CONTENTS).removeprefix(top),
+            allocator.allocate(prefix + _TOC_FILE_NAME).removeprefix(prefix),
             is_section=followed_team(team) is not None,
         )
 
-    def _add(self, held: StoredRecord, free: FreePaths) -> None:
-        one, record, body = described(self._db, held), held.record, body_of(held.record)
-        place, name = place_of(self._db, one.item), file_name(one)
+    def _add_item(self, version: StoredRecord, allocator: PathAllocator) -> None:
+        exported, record, body = describe_item(self._db, version), version.record, body_of(version.record)
+        place, name = place_of(self._db, exported.item), file_name(exported)
         is_attached = place is not None and place.is_attached
-        if is_attached and name == _CONTENTS:
+        if is_attached and name == _TOC_FILE_NAME:
             return  # The tree has replaced it since its import.
-        if is_attached and self._is_left_over(one.item):
+        if is_attached and self._is_unused_attachment(exported.item):
             return
         folder = None if place is None else place.path or (None if is_attached else TOP)
-        above = names_in(folder) if folder else [_ATTACHMENTS] * is_attached
-        if one.rank == FRONT_PAGE_RANK and above[-1:] == [PurePosixPath(name).stem]:
-            above.pop()
-        one.path = free.take(self.top + portable_path([*above, name]))
-        item = cid_text(one.item)
-        self.items[one.item] = one
-        self.files[one.item] = TeamFile(
+        folder_names = names_in(folder) if folder else [_ATTACHMENTS_FOLDER] * is_attached
+        if exported.rank == FRONT_PAGE_RANK and folder_names[-1:] == [PurePosixPath(name).stem]:
+            folder_names.pop()
+        exported.path = allocator.allocate(self.prefix + portable_path([*folder_names, name]))
+        item = cid_text(exported.item)
+        self.items[exported.item] = exported
+        self.files[exported.item] = TeamFile(
             item,
             NotedFields(
-                one.title, record.kind, EXPORTED_AUDIENCE, one.tags, body.lang, record.dated, body.url
+                exported.title,
+                record.kind,
+                EXPORTED_AUDIENCE,
+                exported.tags,
+                body.lang,
+                record.dated,
+                body.url,
             ),
             folder,
-            one.rank,
+            exported.rank,
             attached=is_attached,
             pinned=bool(folder_setting_of(self._db, self._team.id, f"{PINS_FOLDER}/{item}").title),
             template=bool(folder_setting_of(self._db, self._team.id, f"{TEMPLATES_FOLDER}/{item}").title),
-            comments=tuple(self._comments(one.item)),
+            comments=tuple(self._collect_comments(exported.item)),
         )
 
-    def _is_left_over(self, attached: Cid) -> bool:
+    def _is_unused_attachment(self, attachment: Cid) -> bool:
         """Tell whether only the trash and earlier versions show a file."""
-        pages = linking_items(self._db, attached)
+        pages = linking_items(self._db, attachment)
         return bool(pages) and all(state_of(self._db, page).is_trashed for page in pages if pages[page])
 
-    def _comments(self, item: Cid) -> Iterator[TeamComment]:
-        said = remarks_on(self._db, item, now=self._now).comments
-        if not (held := [one for one in said if one.record.audience == self._team.id]):
+    def _collect_comments(self, item: Cid) -> Iterator[TeamComment]:
+        comments = remarks_on(self._db, item, now=self._now).comments
+        if not (
+            team_comments := [comment for comment in comments if comment.record.audience == self._team.id]
+        ):
             return
-        records = {cid_text(first_version_id(one.record)): one.record for one in held}
-        ids = {one.record.id for one in stored_versions(self._db, item)}
-        for shown in describe_comments(self._db, held, self._view, versions=ids, files=self._blocks):
+        records = {cid_text(first_version_id(comment.record)): comment.record for comment in team_comments}
+        ids = {version.record.id for version in stored_versions(self._db, item)}
+        for displayed in describe_comments(
+            self._db, team_comments, self._view, versions=ids, files=self._blocks
+        ):
             # The shown text has the user's hidden words, and the record's has not.
-            record = records[shown.id]
+            record = records[displayed.id]
             if isinstance(body := record.body, Comment) and body.text != THREAD_MARK_TEXTS.get(
                 body.mark or ""
             ):
                 yield TeamComment(
-                    shown.id,
-                    own_name(self._view, record.author),
-                    date_text(shown.time)[:10],
+                    displayed.id,
+                    shareable_name(self._view, record.author),
+                    format_date(displayed.time)[:10],
                     without_comments(text_without_quote(body)),
-                    shown.reply_to,
-                    shown.quote,
-                    shown.resolved,
+                    displayed.reply_to,
+                    displayed.quote,
+                    displayed.resolved,
                 )
 
-    def _outline(self, folder: str, margin: str) -> Iterator[str]:
+    def _build_outline(self, folder: str, indent: str) -> Iterator[str]:
         """Yield the lines of the contents below a folder, and note its settings and its front page."""
-        for child in self._reader.children(folder):
+        for child in self._tree.children(folder):
             if isinstance(child, Folder):
                 setting, front = (
                     folder_setting_of(self._db, self._team.id, child.path),
-                    self._reader.front_page(child.path),
+                    self._tree.front_page(child.path),
                 )
                 self._folders[child.path] = TeamFolder(setting.title, setting.rank)
-                yield self._line(margin, child.title or child.name, front.item if front else None)
-                yield from self._outline(child.path, f"{margin}  ")
+                yield self._format_outline_line(
+                    indent, child.title or child.name, front.item if front else None
+                )
+                yield from self._build_outline(child.path, f"{indent}  ")
             elif child.item in self.items:
                 if (
                     child.is_front
@@ -154,14 +166,17 @@ class TeamLayout:
                 ):
                     self.files[child.item] = replace(self.files[child.item], rank=FRONT_PAGE_RANK)
                 if folder == TOP or not child.is_front:
-                    yield self._line(margin, child.title, child.item)
+                    yield self._format_outline_line(indent, child.title, child.item)
 
-    def _line(self, margin: str, label: str, item: Cid | None) -> str:
+    def _format_outline_line(self, indent: str, label: str, item: Cid | None) -> str:
         if item is None or item not in self.items:
-            return f"{margin}- {literal(label)}\n"
-        return f"{margin}- [{literal(label)}]({relative(self.items[item].path, self.top + _CONTENTS)})\n"
+            return f"{indent}- {literal(label)}\n"
+        return (
+            f"{indent}- "
+            f"[{literal(label)}]({relative_url(self.items[item].path, self.prefix + _TOC_FILE_NAME)})\n"
+        )
 
 
-def own_name(view: PeopleView, person: AuthorId) -> str:
+def shareable_name(view: PeopleView, person: AuthorId) -> str:
     """Name a person without the user's private name for them."""
     return view.names.get(person) or (did_key(person) if view.petname(person) else view.name(person)[0])

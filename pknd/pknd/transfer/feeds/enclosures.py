@@ -42,31 +42,31 @@ from pknd.storage.store.sources.feeds import (
 )
 from pknd.transfer.feeds.partial_files import PartialFile
 
-_LIMITS = Limits(most_bytes=4 * 1024**3, seconds=3600)
+_ENCLOSURE_LIMITS = Limits(most_bytes=4 * 1024**3, seconds=3600)
 """Enough for some hours of film."""
 _TRANSCRIPT_LIMITS = Limits(most_bytes=ANALYSED_TEXT_BYTES)
 _MAX_TRIES = 4
 """Connections for one request. A further one follows only if the last has brought more of the file."""
-_PROGRESS_SECONDS = 0.25
-_SUFFIX_CHARS = 6
-_PLAYED = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
+_PROGRESS_INTERVAL_S = 0.25
+_MAX_SUFFIX_CHARS = 6
+_PLAYABLE_TYPE = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
 
 
 @value_class
-class _Wanted:
+class _DownloadPlan:
     """The enclosure and transcripts of an entry, the network of its feed, and the earlier downloads."""
 
     entry: Record
     title: str
     enclosure: StoredEnclosure | None  # None if only the transcript is wanted
-    transcripts: list[str]
+    transcript_urls: list[str]
     found_in: Place
     feed_url: str | None
-    earlier: Record | None
-    earlier_transcript: Record | None
+    existing_download: Record | None
+    existing_transcript: Record | None
 
 
-class Enclosures:
+class EnclosureDownloader:
     """Downloads of enclosures, one at a time."""
 
     def __init__(self, env: Environment, publisher: Publisher, client: HttpClient) -> None:
@@ -74,8 +74,8 @@ class Enclosures:
         self._publisher = publisher
         self._client = client
         self._folder = env.home / "download"
-        self._turn = asyncio.Lock()
-        self._file: PartialFile | None = None
+        self._download_lock = asyncio.Lock()
+        self._partial_file: PartialFile | None = None
 
     async def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
         """Download an enclosure and its transcript, unless they are here.
@@ -85,48 +85,50 @@ class Enclosures:
         Raises:
             DomainError: the entry has no such enclosure, the site does not give it, or there is no room.
         """
-        async with self._turn:
-            wanted = await self._env.store.read(lambda db: _wanted(db, request, self._client.intranet()))
-            self._file, work = None, asyncio.ensure_future(self._download(wanted))
+        async with self._download_lock:
+            plan = await self._env.store.read(lambda db: _plan_download(db, request, self._client.intranet()))
+            self._partial_file, task = None, asyncio.ensure_future(self._download(plan))
             try:
-                while not work.done():
-                    yield self._progress(wanted)
-                    await asyncio.wait([work], timeout=_PROGRESS_SECONDS)
-                done = work.result()
+                while not task.done():
+                    yield self._progress(plan)
+                    await asyncio.wait([task], timeout=_PROGRESS_INTERVAL_S)
+                result = task.result()
             finally:
-                work.cancel()
-                await asyncio.gather(work, return_exceptions=True)
-        yield done
+                task.cancel()
+                await asyncio.gather(task, return_exceptions=True)
+        yield result
 
-    def _progress(self, wanted: _Wanted) -> Progress:
-        file, stated = self._file, wanted.enclosure.size if wanted.enclosure else 0
+    def _progress(self, plan: _DownloadPlan) -> Progress:
+        file, declared_size = self._partial_file, plan.enclosure.size if plan.enclosure else 0
         received = file.received if file else 0
-        return Progress(received, max(file.version.size if file and file.version else stated, received))
+        return Progress(
+            received, max(file.version.size if file and file.version else declared_size, received)
+        )
 
-    async def _download(self, wanted: _Wanted) -> Download:
+    async def _download(self, plan: _DownloadPlan) -> Download:
         warnings = []
-        if wanted.enclosure is None:
-            record = wanted.earlier_transcript or await self._fetch_transcript(wanted)
+        if plan.enclosure is None:
+            record = plan.existing_transcript or await self._fetch_transcript(plan)
         else:
-            record = wanted.earlier or await self._fetch(wanted, wanted.enclosure)
+            record = plan.existing_download or await self._fetch_enclosure(plan, plan.enclosure)
             try:
-                if wanted.transcripts and not wanted.earlier_transcript:
-                    await self._fetch_transcript(wanted)
+                if plan.transcript_urls and not plan.existing_transcript:
+                    await self._fetch_transcript(plan)
             except DomainError as error:
                 warnings.append(f"its transcript is missing: {error.message}")
         payload = body_of(record).payload
-        return Download(
-            cid_text(record.item_id), wanted.title, payload.size if payload else 0, tuple(warnings)
-        )
+        return Download(cid_text(record.item_id), plan.title, payload.size if payload else 0, tuple(warnings))
 
-    async def _fetch(self, wanted: _Wanted, enclosure: StoredEnclosure) -> Record:
+    async def _fetch_enclosure(self, plan: _DownloadPlan, enclosure: StoredEnclosure) -> Record:
         url = web_address(enclosure.url)
-        suffix = "".join(filter(str.isalnum, PurePosixPath(url.path).suffix))[:_SUFFIX_CHARS]
+        suffix = "".join(filter(str.isalnum, PurePosixPath(url.path).suffix))[:_MAX_SUFFIX_CHARS]
         path = self._folder / digest_of(enclosure.url).hex() / f"enclosure.{suffix or 'bin'}"
-        self._file = file = await asyncio.to_thread(PartialFile, path, self._publisher.check_free_bytes)
+        self._partial_file = file = await asyncio.to_thread(
+            PartialFile, path, self._publisher.check_free_bytes
+        )
         try:
             try:
-                media_type = await self._receive(enclosure.url, wanted, file)
+                media_type = await self._receive(enclosure.url, plan, file)
             finally:
                 await asyncio.to_thread(file.close)
             parsed = (
@@ -135,110 +137,112 @@ class Enclosures:
                 else None
             )
             if parsed and parsed.media_type == PLAIN_BYTES:
-                stated = filter(_PLAYED.fullmatch, (media_type, enclosure.media_type))
-                parsed = replace(parsed, media_type=next(stated, PLAIN_BYTES))
-            if parsed is None or _is_mistaken(parsed.media_type, enclosure):
+                declared_types = filter(_PLAYABLE_TYPE.fullmatch, (media_type, enclosure.media_type))
+                parsed = replace(parsed, media_type=next(declared_types, PLAIN_BYTES))
+            if parsed is None or _is_wrong_type(parsed.media_type, enclosure):
                 problem = f"{url.host} did not send the recording"
                 raise DomainError(ErrorCode.NOT_CAPTURED, problem, "open its link in a browser")
             parsed = replace(parsed, is_copied=True)
-            return await self._publish(wanted, parsed, wanted.title, _file_name(enclosure))
+            return await self._publish(plan, parsed, plan.title, _file_name(enclosure))
         finally:
             if file.version is None or not 0 < file.received < file.version.size:
                 await asyncio.to_thread(file.discard)
 
-    async def _receive(self, url: str, wanted: _Wanted, file: PartialFile) -> str:
+    async def _receive(self, url: str, plan: _DownloadPlan, file: PartialFile) -> str:
         """Fill a file, and return the media type that its server states."""
         tries = 0
         while True:
-            before, tries = file.received, tries + 1
+            received_before, tries = file.received, tries + 1
             try:
-                answer = await self._client.fetch(
-                    url, limits=_LIMITS, found_in=wanted.found_in, sink=file, login=wanted.feed_url
+                response = await self._client.fetch(
+                    url, limits=_ENCLOSURE_LIMITS, found_in=plan.found_in, sink=file, login=plan.feed_url
                 )
-                return answer.media_type
+                return response.media_type
             except FetchError as error:
                 if file.version is None or not file.received or error.code == ErrorCode.TOO_LARGE:
                     raise
-                if file.received <= before or tries == _MAX_TRIES:
-                    kept = f"{rounded_size(file.received)} of {rounded_size(file.version.size)}"
-                    hint = f"download it again to go on; {kept} are kept"
+                if file.received <= received_before or tries == _MAX_TRIES:
+                    kept_text = f"{rounded_size(file.received)} of {rounded_size(file.version.size)}"
+                    hint = f"download it again to go on; {kept_text} are kept"
                     raise DomainError(error.code, error.message, hint) from error
 
-    async def _fetch_transcript(self, wanted: _Wanted) -> Record:
+    async def _fetch_transcript(self, plan: _DownloadPlan) -> Record:
         """Publish the first transcript that can be read, or raise the error of the last."""
-        title = body_of(wanted.entry).title
+        title = body_of(plan.entry).title
         problem = DomainError(ErrorCode.CONFLICT, f'the feed has no .vtt or .srt transcript of "{title}"')
-        for url in wanted.transcripts:
+        for url in plan.transcript_urls:
             try:
-                answer = await self._client.fetch(
-                    url, limits=_TRANSCRIPT_LIMITS, found_in=wanted.found_in, login=wanted.feed_url
+                response = await self._client.fetch(
+                    url, limits=_TRANSCRIPT_LIMITS, found_in=plan.found_in, login=plan.feed_url
                 )
             except DomainError as error:
                 problem = error
                 continue
-            text = await asyncio.to_thread(decode_html, answer.data or b"", answer.charset)
+            text = await asyncio.to_thread(decode_html, response.data or b"", response.charset)
             if await asyncio.to_thread(read_transcript, text, "text/plain"):
                 data = text.encode("utf-8", "replace")
                 parsed = ParsedContent(ItemKind.FILE, title, "text/plain", text, data=data, size=len(data))
                 name = "transcript.vtt" if text.lstrip().startswith("WEBVTT") else "transcript.srt"
-                return await self._publish(wanted, parsed, title, name)
+                return await self._publish(plan, parsed, title, name)
             problem = DomainError(
                 ErrorCode.NOT_CAPTURED, f"{web_address(url).host} did not send a transcript"
             )
         raise problem
 
-    async def _publish(self, wanted: _Wanted, parsed: ParsedContent, title: str, name: str) -> Record:
+    async def _publish(self, plan: _DownloadPlan, parsed: ParsedContent, title: str, name: str) -> Record:
         parsed = replace(parsed, kind=ItemKind.FILE, title=title, name=name)
-        draft = UnsignedVersion(parsed, PRIVATE, expires=wanted.entry.expires)
-        [made] = await self._publisher.publish([draft.with_fields(links=(wanted.entry.item_id,))])
-        return made.record
+        draft = UnsignedVersion(parsed, PRIVATE, expires=plan.entry.expires)
+        [signed_draft] = await self._publisher.publish([draft.with_fields(links=(plan.entry.item_id,))])
+        return signed_draft.record
 
 
-def _is_mistaken(media_type: str, enclosure: StoredEnclosure) -> bool:
+def _is_wrong_type(media_type: str, enclosure: StoredEnclosure) -> bool:
     """Tell whether something else came in place of a recording, such as a server's error in JSON."""
-    is_other = media_type.startswith("text/") or media_type.endswith(("json", "xml", PLAIN_BYTES))
-    return is_other and _PLAYED.fullmatch(enclosure.media_type) is not None
+    is_not_media = media_type.startswith("text/") or media_type.endswith(("json", "xml", PLAIN_BYTES))
+    return is_not_media and _PLAYABLE_TYPE.fullmatch(enclosure.media_type) is not None
 
 
 def _file_name(enclosure: StoredEnclosure) -> str:
     return web_address(enclosure.url).name[-100:] or "enclosure"
 
 
-def _wanted(db: sqlite3.Connection, request: DownloadRequest, intranet: tuple[str, ...]) -> _Wanted:
+def _plan_download(
+    db: sqlite3.Connection, request: DownloadRequest, intranet: tuple[str, ...]
+) -> _DownloadPlan:
     entry, number = find_item(db, request.item).record, request.number
-    title, found = body_of(entry).title, enclosures_of(db, entry.item_id)
-    if not (request.transcript or 1 <= number <= len(found)):
+    title, enclosures = body_of(entry).title, enclosures_of(db, entry.item_id)
+    if not (request.transcript or 1 <= number <= len(enclosures)):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f'"{title}" has no recording' + (f" number {number}" if found else ""),
-            f"give a number up to {len(found)}" if found else "name an entry of a podcast",
+            f'"{title}" has no recording' + (f" number {number}" if enclosures else ""),
+            f"give a number up to {len(enclosures)}" if enclosures else "name an entry of a podcast",
         )
-    named, downloads = feed_of(db, entry.item_id), downloads_of(db, entry)
-    feed = None if named is None else feed_by_number(db, named[0])
+    feed_info, downloads = feed_of(db, entry.item_id), downloads_of(db, entry)
+    feed = None if feed_info is None else feed_by_number(db, feed_info[0])
     # A feed of the internet must not send the daemon into the user's network.
     place = Place.INTERNET if feed is None else place_of_host(web_address(feed.url).host or "", intranet)
-    enclosure, earlier = None if request.transcript else found[number - 1], None
+    enclosure, existing_download = None if request.transcript else enclosures[number - 1], None
     if enclosure is not None:
         # The feed may have changed the entry's title since.
-        suffix = "" if len(found) == 1 else f" ({number})"
+        suffix = "" if len(enclosures) == 1 else f" ({number})"
         title, name = title + suffix, _file_name(enclosure)
-        files = ((one.record, body_of(one.record)) for one in downloads)
+        files = ((download.record, body_of(download.record)) for download in downloads)
         files = (
             (file, item)
             for file, item in files
-            if item.payload and not _is_mistaken(item.payload.type, enclosure)
+            if item.payload and not _is_wrong_type(item.payload.type, enclosure)
         )
-        earlier = next(
-            (one for one, item in files if item.name == name and item.title.endswith(suffix)), None
+        existing_download = next(
+            (record for record, item in files if item.name == name and item.title.endswith(suffix)), None
         )
-    transcript = next((one.record for one in downloads if is_transcript(one)), None)
-    return _Wanted(
+    transcript = next((download.record for download in downloads if is_transcript(download)), None)
+    return _DownloadPlan(
         entry,
         title,
         enclosure,
         transcript_addresses(db, entry.item_id),
         place,
         feed.url if feed else None,
-        earlier,
+        existing_download,
         transcript,
     )

@@ -38,14 +38,14 @@ from pknd.storage.store.sources.feeds import (
     rename_entries,
     update_listed_entries,
 )
-from pknd.transfer.feeds.identity import held_copy, is_unchanged, keyed, listed_entries
+from pknd.transfer.feeds.identity import assign_keys, find_orphaned_item, is_unchanged, list_distinct_entries
 
 _MIN_VERSION_INTERVAL_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
-_RENEWED_AT = 8
+_RENEWAL_DIVISOR = 8
 """An entry that the feed still lists is kept on when this part of its time is left."""
-_KINDS = {"audio": "Recording", "video": "Film", "image": "Picture"}
-_TITLE_CHARS = 80
+_MEDIA_LABELS = {"audio": "Recording", "video": "Film", "image": "Picture"}
+_MAX_TITLE_CHARS = 80
 
 
 @value_class
@@ -58,148 +58,198 @@ class PlannedEntry:
 
 
 @value_class
-class Plan:
-    """`known` are entries that another feed has brought already; `listed` all that the feed has now.
-    `renamed` has the old and the new key of entries whose id has changed."""
+class EntriesPlan:
+    """`duplicates` are entries that another feed has brought already; `listed_keys` all that the feed has
+    now.
+    `renamed_keys` has the old and the new key of entries whose id has changed."""
 
-    write: tuple[PlannedEntry, ...] = ()
-    known: tuple[StoredEntry, ...] = ()
-    listed: frozenset[bytes] = frozenset()
-    renamed: tuple[tuple[bytes, bytes], ...] = ()
+    to_write: tuple[PlannedEntry, ...] = ()
+    duplicates: tuple[StoredEntry, ...] = ()
+    listed_keys: frozenset[bytes] = frozenset()
+    renamed_keys: tuple[tuple[bytes, bytes], ...] = ()
     enclosures: tuple[tuple[Cid, tuple[Enclosure, ...]], ...] = ()  # of known entries
     transcripts: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict)
     """Their addresses for all listed entries, since a transcript often comes days later."""
 
     @property
-    def new(self) -> int:
+    def new_count(self) -> int:
         """How many entries are new."""
-        return sum(one.draft.item is None for one in self.write)
+        return sum(planned.draft.item is None for planned in self.to_write)
 
 
-def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, keep: int) -> Plan:
-    """Decide what to write for the entries of a feed, oldest first. `keep`: ms until an entry is deleted."""
-    before = entries_of(db, feed.number)
-    elsewhere = entries_by_url_digest(db, [digest_of(one.url) for one in facts.entries if one.url])
-    write: list[PlannedEntry] = []
-    known: list[StoredEntry] = []
+def plan_entries(
+    db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, retention_ms: int
+) -> EntriesPlan:
+    """Decide what to write for the entries of a feed, oldest first.
+
+    `retention_ms`: ms until an entry is deleted.
+    """
+    stored_entries = entries_of(db, feed.number)
+    by_address = entries_by_url_digest(db, [digest_of(entry.url) for entry in facts.entries if entry.url])
+    to_write: list[PlannedEntry] = []
+    duplicates: list[StoredEntry] = []
     enclosures = []
     title = clipped(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
-    listed = keyed(db, listed_entries(facts, lambda one: parse_entry_content(one, feed, facts)), before)
+    listed = assign_keys(
+        db,
+        list_distinct_entries(facts, lambda entry: parse_entry_content(entry, feed, facts)),
+        stored_entries,
+    )
     # An old entry without a row may have expired or been deleted, unless it was old when the feed was added.
     # Release 0.6 left those out.
-    never_taken = [entry for entry in facts.entries if entry.time and entry.time <= feed.added][MAX_ENTRIES:]
-    old = set(facts.entries[MAX_ENTRIES:] if before else ()).difference(never_taken)
-    for guid, (one, last) in listed.items():
-        address, digest = one.address, one.digest
-        same = elsewhere.get(address or b"")
-        if last is None and same is not None and same.feed != feed.number:
-            known.append(
-                StoredEntry(feed.number, guid, address, digest, same.item, same.record, now, same.expires)
+    never_imported = [entry for entry in facts.entries if entry.time and entry.time <= feed.added][
+        MAX_ENTRIES:
+    ]
+    old_entries = set(facts.entries[MAX_ENTRIES:] if stored_entries else ()).difference(never_imported)
+    for guid, (listed_entry, previous) in listed.items():
+        address, digest = listed_entry.address, listed_entry.digest
+        duplicate = by_address.get(address or b"")
+        if previous is None and duplicate is not None and duplicate.feed != feed.number:
+            duplicates.append(
+                StoredEntry(
+                    feed.number,
+                    guid,
+                    address,
+                    digest,
+                    duplicate.item,
+                    duplicate.record,
+                    now,
+                    duplicate.expires,
+                )
             )
             continue
-        if last is None and (copy := held_copy(db, one)):
+        if previous is None and (copy := find_orphaned_item(db, listed_entry)):
             # A version without expiry may be the user's edit.
             version = copy.id if copy.expires else copy.item_id
-            known.append(
+            duplicates.append(
                 StoredEntry(feed.number, guid, address, digest, copy.item_id, version, now, copy.expires)
             )
-            enclosures.append((copy.item_id, one.entry.enclosures))
+            enclosures.append((copy.item_id, listed_entry.entry.enclosures))
             continue
-        if last is not None and last.digest != digest and is_unchanged(db, one, last):
-            digest = last.digest
-        stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + keep)
-        if last is None and one.entry in old:
+        if previous is not None and previous.digest != digest and is_unchanged(db, listed_entry, previous):
+            digest = previous.digest
+        stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + retention_ms)
+        if previous is None and listed_entry.entry in old_entries:
             continue
-        if last is None:
-            draft = UnsignedVersion(one.parsed, PRIVATE, expires=stored.expires)
+        if previous is None:
+            draft = UnsignedVersion(listed_entry.parsed, PRIVATE, expires=stored.expires)
         elif (
-            _is_worth_a_version(last, digest, now=now, keep=keep)
-            and _is_untouched(db, last)
-            and (base := get_record(db, last.record))
+            _needs_new_version(previous, digest, now=now, retention_ms=retention_ms)
+            and _is_untouched(db, previous)
+            and (base := get_record(db, previous.record))
         ):
-            state = state_of(db, last.item)
+            state = state_of(db, previous.item)
             draft = draft_next_version(
-                state, base.record, one.parsed, find_replaced_ids(db, {last.record, *state.heads})
+                state,
+                base.record,
+                listed_entry.parsed,
+                find_replaced_ids(db, {previous.record, *state.heads}),
             )
-            draft = replace(draft, expires=None if last.expires is None else stored.expires)
+            draft = replace(draft, expires=None if previous.expires is None else stored.expires)
         else:
             continue
-        files = tuple((part.url, part.media_type, part.size) for part in one.entry.enclosures)
+        files = tuple((part.url, part.media_type, part.size) for part in listed_entry.entry.enclosures)
         draft = replace(
             draft.with_fields(feed=title),
             feed_entry=FeedEntryInfo(feed.first_url, guid, address, digest, files),
         )
-        write.append(PlannedEntry(draft, stored, one.entry.enclosures))
-    renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)
-    transcripts = {guid: one.entry.transcripts for guid, (one, _) in listed.items()}
-    return Plan(tuple(write), tuple(known), frozenset(listed), renamed, tuple(enclosures), transcripts)
+        to_write.append(PlannedEntry(draft, stored, listed_entry.entry.enclosures))
+    renamed = tuple(
+        (previous.guid, guid) for guid, (_, previous) in listed.items() if previous and previous.guid != guid
+    )
+    transcripts = {guid: listed_entry.entry.transcripts for guid, (listed_entry, _) in listed.items()}
+    return EntriesPlan(
+        tuple(to_write), tuple(duplicates), frozenset(listed), renamed, tuple(enclosures), transcripts
+    )
 
 
-def remember(
-    plan: Plan, made: Sequence[SignedDraft], feed: int, *, now: int
+def prepare_entry_updates(
+    plan: EntriesPlan, signed_drafts: Sequence[SignedDraft], feed: int, *, now: int
 ) -> Callable[[sqlite3.Connection], None]:
     """Note what was written, in the transaction that writes it."""
 
-    def work(db: sqlite3.Connection) -> None:
-        rename_entries(db, feed, plan.renamed)
-        put_entries(db, [*plan.known, *_written(plan.write, made)])
-        update_listed_entries(db, feed, plan.listed, now=now)
+    def store_entries(db: sqlite3.Connection) -> None:
+        rename_entries(db, feed, plan.renamed_keys)
+        put_entries(db, [*plan.duplicates, *_to_stored_entries(plan.to_write, signed_drafts)])
+        update_listed_entries(db, feed, plan.listed_keys, now=now)
         put_transcript_addresses(db, feed, plan.transcripts)
-        written = ((new.record.item_id, one.enclosures) for one, new in zip(plan.write, made, strict=True))
-        for item, parts in (*plan.enclosures, *written):
-            put_enclosures(db, item, [StoredEnclosure(one.url, one.media_type, one.size) for one in parts])
+        written = (
+            (signed_draft.record.item_id, planned.enclosures)
+            for planned, signed_draft in zip(plan.to_write, signed_drafts, strict=True)
+        )
+        for item, enclosures in (*plan.enclosures, *written):
+            put_enclosures(
+                db,
+                item,
+                [
+                    StoredEnclosure(enclosure.url, enclosure.media_type, enclosure.size)
+                    for enclosure in enclosures
+                ],
+            )
 
-    return work
+    return store_entries
 
 
-def _written(planned: Sequence[PlannedEntry], made: Sequence[SignedDraft]) -> Iterator[StoredEntry]:
-    for one, record in zip(planned, made, strict=True):
-        entry = one.entry
+def _to_stored_entries(
+    planned: Sequence[PlannedEntry], signed_drafts: Sequence[SignedDraft]
+) -> Iterator[StoredEntry]:
+    for planned_entry, signed_draft in zip(planned, signed_drafts, strict=True):
+        entry = planned_entry.entry
         yield StoredEntry(
             entry.feed,
             entry.guid,
             entry.address,
             entry.digest,
-            record.record.item_id,
-            record.record.id,
+            signed_draft.record.item_id,
+            signed_draft.record.id,
             entry.written_at,
-            one.draft.expires,
+            planned_entry.draft.expires,
         )
 
 
-def needs_renewal(db: sqlite3.Connection, feed: int, *, now: int, keep: int) -> bool:
+def needs_renewal(db: sqlite3.Connection, feed: int, *, now: int, retention_ms: int) -> bool:
     """Tell whether an entry that a feed still lists is about to expire."""
     entries = entries_of(db, feed).values()
-    return any(one.is_listed and _expires_soon(one, now, keep) and _is_untouched(db, one) for one in entries)
+    return any(
+        entry.is_listed and _expires_soon(entry, now, retention_ms) and _is_untouched(db, entry)
+        for entry in entries
+    )
 
 
-def _expires_soon(entry: StoredEntry, now: int, keep: int) -> bool:
-    return entry.expires is not None and entry.expires - now < keep // _RENEWED_AT
+def _expires_soon(entry: StoredEntry, now: int, retention_ms: int) -> bool:
+    return entry.expires is not None and entry.expires - now < retention_ms // _RENEWAL_DIVISOR
 
 
-def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int) -> bool:
-    if _expires_soon(last, now, keep):
+def _needs_new_version(previous: StoredEntry, digest: bytes, *, now: int, retention_ms: int) -> bool:
+    if _expires_soon(previous, now, retention_ms):
         return True
-    return last.digest != digest and now - last.written_at >= _MIN_VERSION_INTERVAL_MS
+    return previous.digest != digest and now - previous.written_at >= _MIN_VERSION_INTERVAL_MS
 
 
-def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
+def _is_untouched(db: sqlite3.Connection, previous: StoredEntry) -> bool:
     """Whether the current version is the feed's: neither retracted nor edited by the user."""
-    heads = [one.record for one in stored_versions(db, last.item) if one.head]
-    return bool(heads) and all(head.id == last.record or read_feed_entry(head) for head in heads)
+    heads = [version.record for version in stored_versions(db, previous.item) if version.head]
+    return bool(heads) and all(head.id == previous.record or read_feed_entry(head) for head in heads)
 
 
 def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> ParsedContent:
     """Capture an entry as a bookmark with its text, its author and where its recordings are."""
     source = feed.title or facts.title
-    by = ", ".join(literal(part) for part in (entry.author, source) if part)
-    enclosures = "\n".join(f"- [{_described(one)}]({link_target(one.url)})" for one in entry.enclosures)
-    text = "\n\n".join(part for part in (f"*{by}*" if by else "", entry.text, enclosures) if part)
+    byline = ", ".join(literal(part) for part in (entry.author, source) if part)
+    enclosures = "\n".join(
+        f"- [{_enclosure_label(enclosure)}]({link_target(enclosure.url)})" for enclosure in entry.enclosures
+    )
+    text = "\n\n".join(part for part in (f"*{byline}*" if byline else "", entry.text, enclosures) if part)
     data = text.encode("utf-8", "replace")
-    first = plain_inline(first_line(entry.text, strip="#>")) or entry.url or "Untitled"
+    fallback_title = plain_inline(first_line(entry.text, strip="#>")) or entry.url or "Untitled"
     return ParsedContent(
         kind=ItemKind.BOOKMARK,
-        title=entry.title or (first if len(first) <= _TITLE_CHARS else f"{first[: _TITLE_CHARS - 1]}…"),
+        title=entry.title
+        or (
+            fallback_title
+            if len(fallback_title) <= _MAX_TITLE_CHARS
+            else f"{fallback_title[: _MAX_TITLE_CHARS - 1]}…"
+        ),
         media_type="text/markdown",
         text=text,
         excerpt=entry.text or enclosures,
@@ -211,16 +261,16 @@ def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) ->
     )
 
 
-def _described(one: Enclosure) -> str:
-    kind = _KINDS.get(one.media_type.partition("/")[0], "File")
-    return f"{kind}, {rounded_size(one.size)}" if one.size else kind
+def _enclosure_label(enclosure: Enclosure) -> str:
+    kind = _MEDIA_LABELS.get(enclosure.media_type.partition("/")[0], "File")
+    return f"{kind}, {rounded_size(enclosure.size)}" if enclosure.size else kind
 
 
 def _clean_tags(tags: Sequence[str]) -> Iterator[str]:
-    found = set()
+    seen = set()
     for tag in tags:
         with suppress(BadTag):
             clean = clean_tag(tag)
-            if clean.casefold() not in found:
-                found.add(clean.casefold())
+            if clean.casefold() not in seen:
+                seen.add(clean.casefold())
                 yield clean

@@ -23,146 +23,177 @@ from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.feeds import StoredEntry, digest_of
 
 _DAY_MS = 86_400_000
-_TITLE_CHARS = 60
+_MAX_UNCUT_TITLE_CHARS = 60
 """A record may have cut a title that is longer."""
 
 
 @value_class
 class ListedEntry:
-    """Entry that a feed lists. `guid` is the digest of its id; `spare` is its key if another entry has that.
+    """Entry that a feed lists.
+
+    `guid` is the digest of its id; `fallback_key` is its key if another entry has that.
     `address` is the digest of an address that is its own, and `digest` that of all but its id."""
 
     entry: FeedEntry
     parsed: ParsedContent
     guid: bytes
-    spare: bytes
+    fallback_key: bytes
     address: bytes | None
     digest: bytes
 
 
-def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], ParsedContent]) -> list[ListedEntry]:
+def list_distinct_entries(
+    facts: FeedFacts, parse_content: Callable[[FeedEntry], ParsedContent]
+) -> list[ListedEntry]:
     """List the entries of a feed, oldest first, and one that is repeated once."""
-    distinct = {_repetition(one, facts.site): one for one in reversed(facts.entries)}
-    uses = Counter(one.url for one in distinct.values())
-    found = []
-    for one in distinct.values():
+    distinct = {_duplicate_key(entry, facts.site): entry for entry in reversed(facts.entries)}
+    url_counts = Counter(entry.url for entry in distinct.values())
+    listed = []
+    for entry in distinct.values():
         # Many podcasts give their home page as the address of each episode.
-        is_own = bool(one.url) and uses[one.url] == 1 and one.url != facts.site
-        recording = next((part.url for part in one.enclosures), "")
-        name = one.id if is_own or one.id != one.url else recording
-        words = f"{one.title}\n{one.time}\n{one.text}"
-        detail = one.url if is_own else f"{one.title or one.text}\n{one.time}\n{recording}"
-        address = digest_of(one.url) if is_own else None
-        guid, spare, parsed = digest_of(name or words), digest_of(f"{name}\n{detail}"), capture(one)
-        digest = digest_of(repr((replace(one, id=""), parsed.tags)))
-        found.append(ListedEntry(one, parsed, guid, spare, address, digest))
-    return found
+        has_unique_url = bool(entry.url) and url_counts[entry.url] == 1 and entry.url != facts.site
+        recording = next((part.url for part in entry.enclosures), "")
+        name = entry.id if has_unique_url or entry.id != entry.url else recording
+        fallback_id = f"{entry.title}\n{entry.time}\n{entry.text}"
+        detail = entry.url if has_unique_url else f"{entry.title or entry.text}\n{entry.time}\n{recording}"
+        address = digest_of(entry.url) if has_unique_url else None
+        guid, fallback_key, parsed = (
+            digest_of(name or fallback_id),
+            digest_of(f"{name}\n{detail}"),
+            parse_content(entry),
+        )
+        digest = digest_of(repr((replace(entry, id=""), parsed.tags)))
+        listed.append(ListedEntry(entry, parsed, guid, fallback_key, address, digest))
+    return listed
 
 
-def _repetition(one: FeedEntry, site: str) -> tuple[object, ...]:
+def _duplicate_key(entry: FeedEntry, site: str) -> tuple[object, ...]:
     """Select what is equal if a feed lists an entry twice."""
-    time = one.time if one.url in ("", site, one.id) else None
-    return one.id or one.text, one.url, one.title or one.text, one.enclosures, time
+    time = entry.time if entry.url in ("", site, entry.id) else None
+    return entry.id or entry.text, entry.url, entry.title or entry.text, entry.enclosures, time
 
 
-def keyed(
-    db: sqlite3.Connection, entries: list[ListedEntry], before: Mapping[bytes, StoredEntry]
+def assign_keys(
+    db: sqlite3.Connection, entries: list[ListedEntry], stored_entries: Mapping[bytes, StoredEntry]
 ) -> dict[bytes, tuple[ListedEntry, StoredEntry | None]]:
     """Give each entry its key, and the remembered entry that it continues, which may have had another key."""
 
     @cache
-    def record(key: bytes) -> Record | None:
-        held = get_record(db, before[key].record)
-        return None if held is None else held.record
+    def load_record(key: bytes) -> Record | None:
+        stored = get_record(db, stored_entries[key].record)
+        return None if stored is None else stored.record
 
-    def same(one: ListedEntry, key: bytes) -> bool:
-        return _is_same(one, before[key], record(key))
+    def matches(listed: ListedEntry, key: bytes) -> bool:
+        return _is_same_entry(listed, stored_entries[key], load_record(key))
 
-    uses = Counter(one.guid for one in entries)
-    addresses = {one.address for one in entries if one.address}
-    free = dict(before)
-    recent = [key for key, one in before.items() if one.is_listed or one.address in addresses]
+    guid_counts = Counter(listed.guid for listed in entries)
+    addresses = {listed.address for listed in entries if listed.address}
+    unmatched = dict(stored_entries)
+    recent_keys = [
+        key
+        for key, stored_entry in stored_entries.items()
+        if stored_entry.is_listed or stored_entry.address in addresses
+    ]
     # The surest signs come first, for all entries.
     rules: tuple[Callable[[ListedEntry], Iterable[bytes]], ...] = (
-        lambda one: (key for key in (one.spare,) if key in free),
-        lambda one: (key for key in (one.guid,) if key in free and same(one, key)),
-        lambda one: (key for key in recent if key in free and same(one, key)),
-        lambda one: (
+        lambda listed: (key for key in (listed.fallback_key,) if key in unmatched),
+        lambda listed: (key for key in (listed.guid,) if key in unmatched and matches(listed, key)),
+        lambda listed: (key for key in recent_keys if key in unmatched and matches(listed, key)),
+        lambda listed: (
             key
-            for key in (one.guid,)
-            if key in free and _is_corrected(one, before[key], record(key), is_shared=uses[key] > 1)
+            for key in (listed.guid,)
+            if key in unmatched
+            and _is_revised_entry(
+                listed, stored_entries[key], load_record(key), is_shared=guid_counts[key] > 1
+            )
         ),
     )
-    keys: dict[int, bytes] = {}
+    matched_keys: dict[int, bytes] = {}
     for rule in rules:
-        for number, one in enumerate(entries):
-            if number not in keys and (key := next(iter(rule(one)), None)) is not None:
-                keys[number] = key
-                del free[key]
-    found = {}
-    for number, one in enumerate(entries):
-        key = keys.get(number, b"")
-        last = before.get(key)
-        if key not in (one.guid, one.spare):
-            key = one.spare if one.guid in before or uses[one.guid] > 1 else one.guid
-        found[key] = one, last
-    return found
+        for index, listed in enumerate(entries):
+            if index not in matched_keys and (key := next(iter(rule(listed)), None)) is not None:
+                matched_keys[index] = key
+                del unmatched[key]
+    by_key = {}
+    for index, listed in enumerate(entries):
+        key = matched_keys.get(index, b"")
+        previous = stored_entries.get(key)
+        if key not in (listed.guid, listed.fallback_key):
+            key = (
+                listed.fallback_key
+                if listed.guid in stored_entries or guid_counts[listed.guid] > 1
+                else listed.guid
+            )
+        by_key[key] = listed, previous
+    return by_key
 
 
-def held_copy(db: sqlite3.Connection, one: ListedEntry) -> Record | None:
+def find_orphaned_item(db: sqlite3.Connection, listed: ListedEntry) -> Record | None:
     """Find an item of this entry that no feed here knows. Earlier releases did not name its feed."""
     rows = db.execute(
-        f"SELECT block FROM record WHERE url {'=' if one.parsed.url else 'IS'} ? AND dated IS ?"  # noqa: S608
+        f"SELECT block FROM record WHERE url {'=' if listed.parsed.url else 'IS'} ? AND dated IS ?"  # noqa: S608
         f" AND kind = 'bookmark' AND +author = {OWNER_SQL}"
         " AND head AND audience = 'private' AND item NOT IN (SELECT item FROM feed_entry)"
         " AND item NOT IN (SELECT twin FROM feed_twin)",
-        (one.parsed.url, one.parsed.dated),
+        (listed.parsed.url, listed.parsed.dated),
     )
     for record in (decode_stored(block) for (block,) in rows.fetchall()):
-        if _has_title(body_of(record), one) and (
-            (record.expires and one.address) or has_content(record, one.parsed)
+        if _has_title(body_of(record), listed) and (
+            (record.expires and listed.address) or has_content(record, listed.parsed)
         ):
             return record
     return None
 
 
-def is_unchanged(db: sqlite3.Connection, one: ListedEntry, last: StoredEntry) -> bool:
+def is_unchanged(db: sqlite3.Connection, listed: ListedEntry, previous: StoredEntry) -> bool:
     """Tell whether the item of an entry says all that the entry says."""
-    held, new = get_record(db, last.record), one.parsed
-    if held is None or not isinstance(item := held.record.body, Item):
+    stored, parsed = get_record(db, previous.record), listed.parsed
+    if stored is None or not isinstance(item := stored.record.body, Item):
         return False
-    fields = (item.title, item.url, item.tags, held.record.dated)
-    return fields == (new.title, new.url, new.tags, new.dated) and has_content(held.record, new)
+    fields = (item.title, item.url, item.tags, stored.record.dated)
+    return fields == (parsed.title, parsed.url, parsed.tags, parsed.dated) and has_content(
+        stored.record, parsed
+    )
 
 
-def _is_same(one: ListedEntry, last: StoredEntry, record: Record | None) -> bool:
+def _is_same_entry(listed: ListedEntry, previous: StoredEntry, record: Record | None) -> bool:
     """Tell whether two entries are one, whatever their ids."""
-    same_address = one.address is not None and one.address == last.address
+    same_address = listed.address is not None and listed.address == previous.address
     if record is None or not isinstance(item := record.body, Item):
         # The user has retracted it, and it must not come again.
-        return one.digest == last.digest
-    time, same_title = one.entry.time, _has_title(item, one)
+        return listed.digest == previous.digest
+    time, same_title = listed.entry.time, _has_title(item, listed)
     if same_address:
-        return same_title + (time is not None and time == record.dated) + has_content(record, one.parsed) >= 2
+        return (
+            same_title + (time is not None and time == record.dated) + has_content(record, listed.parsed) >= 2
+        )
     if not same_title or time != record.dated:
         return False
-    if item.url == one.parsed.url:
-        return bool(time and time % _DAY_MS) or has_content(record, one.parsed)
-    return bool(one.entry.text or time) and has_content(record, one.parsed)
+    if item.url == listed.parsed.url:
+        return bool(time and time % _DAY_MS) or has_content(record, listed.parsed)
+    return bool(listed.entry.text or time) and has_content(record, listed.parsed)
 
 
-def _is_corrected(one: ListedEntry, last: StoredEntry, record: Record | None, *, is_shared: bool) -> bool:
+def _is_revised_entry(
+    listed: ListedEntry, previous: StoredEntry, record: Record | None, *, is_shared: bool
+) -> bool:
     """Tell whether an entry continues the one that had its id. `is_shared`: others have that id too."""
-    if one.address is None or last.address is None:
+    if listed.address is None or previous.address is None:
         return not is_shared
-    if one.address == last.address:
+    if listed.address == previous.address:
         return True
     if is_shared or record is None or not isinstance(item := record.body, Item):
         return not is_shared
-    same_time = one.entry.time is not None and one.entry.time == record.dated
-    return same_time or _has_title(item, one) or (bool(one.entry.text) and has_content(record, one.parsed))
+    same_time = listed.entry.time is not None and listed.entry.time == record.dated
+    return (
+        same_time
+        or _has_title(item, listed)
+        or (bool(listed.entry.text) and has_content(record, listed.parsed))
+    )
 
 
-def _has_title(item: Item, one: ListedEntry) -> bool:
-    title = one.parsed.title
-    return item.title == title or (len(item.title) > _TITLE_CHARS and title.startswith(item.title[:-1]))
+def _has_title(item: Item, listed: ListedEntry) -> bool:
+    title = listed.parsed.title
+    return item.title == title or (
+        len(item.title) > _MAX_UNCUT_TITLE_CHARS and title.startswith(item.title[:-1])
+    )

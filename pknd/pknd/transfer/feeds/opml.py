@@ -9,7 +9,7 @@ from pknd.formats.xml_text import xml_text
 from pknd.storage.store.sources.feeds import StoredFeed
 
 
-def opml_of(feeds: Iterable[StoredFeed]) -> str:
+def render_opml(feeds: Iterable[StoredFeed]) -> str:
     """Write the feeds; their tags are categories."""
     lines = [
         '<?xml version="1.0" encoding="UTF-8"?>',
@@ -26,11 +26,11 @@ def opml_of(feeds: Iterable[StoredFeed]) -> str:
             "htmlUrl": feed.site,
             "category": ",".join(feed.tags),
         }
-        stated = " ".join(f"{name}={_quoted(value)}" for name, value in fields.items() if value)
-        lines.append(f"<outline {stated}/>")
+        attributes = " ".join(f"{name}={_quote_attribute(value)}" for name, value in fields.items() if value)
+        lines.append(f"<outline {attributes}/>")
     return "\n".join([*lines, "</body>", "</opml>", ""])
 
 
-def _quoted(text: str) -> str:
+def _quote_attribute(text: str) -> str:
     """Quote a value without the control characters that XML cannot have."""
     return quoteattr(xml_text(text, ""))

@@ -16,7 +16,7 @@ from pknd.formats.http_client.ranges import BodyVersion
 
 _MAX_PARTIAL_FILES = 3
 """Unfinished downloads that stay on disk. Each may have gigabytes."""
-_NOTED_BYTES = 8 * 1024 * 1024
+_CHECKPOINT_BYTES = 8 * 1024 * 1024
 """A crash loses at most this much of a download."""
 
 
@@ -25,54 +25,56 @@ class PartialFile:
 
     def __init__(self, path: Path, check_room: Callable[[int], None]) -> None:
         """Take up an earlier download into `path`, if there is one. Blocking."""
-        self.path, self._about, self._check_room = path, path.with_name("version"), check_room
+        self.path, self._checkpoint_path, self._check_room = path, path.with_name("version"), check_room
         self.received = 0
         self.version: BodyVersion | None = None
         path.parent.parent.mkdir(mode=0o700, exist_ok=True)
-        others = sorted(set(path.parent.parent.iterdir()) - {path.parent}, key=os.path.getmtime, reverse=True)
-        for old in others[_MAX_PARTIAL_FILES - 1 :]:
-            _delete(old)
+        other_downloads = sorted(
+            set(path.parent.parent.iterdir()) - {path.parent}, key=os.path.getmtime, reverse=True
+        )
+        for old_download in other_downloads[_MAX_PARTIAL_FILES - 1 :]:
+            _delete(old_download)
         path.parent.mkdir(exist_ok=True)
         # Without a readable note the download begins again.
         with suppress(FileNotFoundError, ValueError):
-            match json.loads(self._about.read_bytes()):
+            match json.loads(self._checkpoint_path.read_bytes()):
                 case [str(validator), int(size), int(received)] if 0 < received <= path.stat().st_size:
                     self.version, self.received = BodyVersion(validator, size), received
         self._file = path.open("ab")
         self._file.truncate(self.received)
-        self._noted = self.received
-        self._writing = threading.Lock()  # A cancelled write goes on in its thread.
+        self._checkpointed_bytes = self.received
+        self._write_lock = threading.Lock()  # A cancelled write goes on in its thread.
 
     async def restart(self, version: BodyVersion | None) -> None:
-        await asyncio.to_thread(self._about.unlink, missing_ok=True)
+        await asyncio.to_thread(self._checkpoint_path.unlink, missing_ok=True)
         await asyncio.to_thread(self._file.truncate, 0)
-        self.version, self.received, self._noted = version, 0, 0
+        self.version, self.received, self._checkpointed_bytes = version, 0, 0
 
     async def write(self, part: bytes) -> None:
         await asyncio.to_thread(self._write, part)
 
-    def _write(self, part: bytes) -> None:
-        with self._writing:
+    def _write(self, chunk: bytes) -> None:
+        with self._write_lock:
             # The store will need as much again.
-            self._check_room(self.received + len(part))
-            self._file.write(part)
-            self.received += len(part)
-            if self.received - self._noted >= _NOTED_BYTES:
-                self._note()
+            self._check_room(self.received + len(chunk))
+            self._file.write(chunk)
+            self.received += len(chunk)
+            if self.received - self._checkpointed_bytes >= _CHECKPOINT_BYTES:
+                self._save_checkpoint()
 
-    def _note(self) -> None:
+    def _save_checkpoint(self) -> None:
         """Record how much is safe on disk. After a power cut a file may end in zeros."""
         if self.version is not None:
             self._file.flush()
             os.fsync(self._file.fileno())
-            noted = [self.version.validator, self.version.size, self.received]
-            replace_file(self._about, json.dumps(noted).encode())
-        self._noted = self.received
+            checkpoint = [self.version.validator, self.version.size, self.received]
+            replace_file(self._checkpoint_path, json.dumps(checkpoint).encode())
+        self._checkpointed_bytes = self.received
 
     def close(self) -> None:
         """Close the file, so that a later download can go on from it. Blocking."""
-        with self._writing, self._file:
-            self._note()
+        with self._write_lock, self._file:
+            self._save_checkpoint()
 
     def discard(self) -> None:
         """Delete the closed file, and the folder of all downloads if it was the last. Blocking."""

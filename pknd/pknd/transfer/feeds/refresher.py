@@ -34,39 +34,45 @@ from pknd.storage.store.sources.feeds import (
     forget_orphaned_entry_data,
     put_feed,
 )
-from pknd.transfer.feeds.entries import Plan, needs_renewal, plan_entries, remember
-from pknd.transfer.feeds.keeping import keep_wanted
-from pknd.transfer.feeds.schedule import HOUR_MS, after_failure, after_success, host_pause, is_due
+from pknd.transfer.feeds.entries import EntriesPlan, needs_renewal, plan_entries, prepare_entry_updates
+from pknd.transfer.feeds.retention import extend_retention
+from pknd.transfer.feeds.schedule import (
+    HOUR_MS,
+    host_backoff_ms,
+    is_due,
+    schedule_after_failure,
+    schedule_after_success,
+)
 
-LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
+FEED_LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
 """A daily podcast lists thousands of episodes."""
-_HOSTS_AT_ONCE = 4
-_LOOK_AGAIN_SECONDS = 60.0
-_CATCH_UP_SECONDS = 20.0
+_MAX_PARALLEL_HOSTS = 4
+_DUE_CHECK_INTERVAL_S = 60.0
+_CATCH_UP_TIMEOUT_S = 20.0
 _MOVE_RETRY_MS = 24 * HOUR_MS
 """A new address may catch up while the old feed stays unchanged."""
-_LACKS_LOGIN = "lacks your login"
-_PUBLIC_KEYS = ("feed", "format")
+_MISSING_LOGIN_REASON = "lacks your login"
+_PUBLIC_QUERY_PARAMETERS = ("feed", "format")
 """WordPress and Squarespace name their public feeds by these parameters."""
 
 
 @value_class
-class Looked:
+class RefreshResult:
     """A feed after a look. `problem` None: all went well. `paused_until`: as its server asked."""
 
     feed: StoredFeed
-    new: int = 0
-    changed: int = 0
+    new_count: int = 0
+    changed_count: int = 0
     problem: str | None = None
     paused_until: int = 0
 
 
-class NoFeed(DomainError):
+class NoFeedError(DomainError):
     """An address with neither a feed nor a web page that names one."""
 
 
-class Refresher:
-    """`online` tells whether this machine has a network."""
+class FeedRefresher:
+    """`is_online` tells whether this machine has a network."""
 
     def __init__(
         self,
@@ -76,151 +82,161 @@ class Refresher:
         client: HttpClient,
         reader: FeedReader,
         *,
-        online: Callable[[], bool],
+        is_online: Callable[[], bool],
     ) -> None:
         self._env = env
         self._config = config
         self._publisher = publisher
         self._client = client
         self._reader = reader
-        self._online = online
-        self._hosts: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._is_online = is_online
+        self._host_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     @property
-    def every(self) -> int:
+    def default_interval_ms(self) -> int:
         """Milliseconds between two looks at a feed that has no time of its own."""
         return round(self._config.config.feed_hours * 3_600_000)
 
     @property
-    def _keep_ms(self) -> int:
+    def _retention_ms(self) -> int:
         return round(self._config.config.feed_days * 86_400_000)
 
-    async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
+    async def run(self, wait_for_sync: Callable[[float], Awaitable[None]]) -> None:
         """Look at each feed when it is due, as long as the daemon runs."""
-        added = self._env.store.changes.wakeup(Topic.FEEDS)
+        wakeup = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
-            await keep_wanted(self._env, self._publisher)
+            await extend_retention(self._env, self._publisher)
             now = self._env.now()
-            due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
-            if due:
+            due_feeds = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
+            if due_feeds:
                 if await self._env.store.read(has_met_other_device):
                     # Another device may have the new entries already.
-                    await caught_up(_CATCH_UP_SECONDS)
-                await self.look_at(due)
-            await added.wait(_LOOK_AGAIN_SECONDS)
+                    await wait_for_sync(_CATCH_UP_TIMEOUT_S)
+                await self.refresh_feeds(due_feeds)
+            await wakeup.wait(_DUE_CHECK_INTERVAL_S)
 
-    async def look_at(
-        self, feeds: Sequence[StoredFeed], told: Callable[[Looked], None] = lambda looked: None
-    ) -> list[Looked]:
-        """Look at several feeds. `told` hears of each one as it is done."""
-        is_online = await asyncio.to_thread(self._online)
-        reachable = [feed for feed in feeds if is_online or _is_here(feed.url)]
-        some = asyncio.Semaphore(_HOSTS_AT_ONCE)
-        found: list[Looked] = []
+    async def refresh_feeds(
+        self, feeds: Sequence[StoredFeed], on_result: Callable[[RefreshResult], None] = lambda result: None
+    ) -> list[RefreshResult]:
+        """Look at several feeds. `on_result` hears of each one as it is done."""
+        is_online = await asyncio.to_thread(self._is_online)
+        reachable = [feed for feed in feeds if is_online or _is_local_url(feed.url)]
+        semaphore = asyncio.Semaphore(_MAX_PARALLEL_HOSTS)
+        results: list[RefreshResult] = []
 
-        async def look(same_host: Sequence[StoredFeed]) -> None:
-            for feed in same_host:
-                async with some:
-                    looked = await self._look(feed)
-                found.append(looked)
-                told(looked)
+        async def refresh_host(host_feeds: Sequence[StoredFeed]) -> None:
+            for feed in host_feeds:
+                async with semaphore:
+                    result = await self._refresh_feed(feed)
+                results.append(result)
+                on_result(result)
 
         by_host: defaultdict[str, list[StoredFeed]] = defaultdict(list)
         for feed in reachable:
             by_host[_host(feed.url)].append(feed)
         async with asyncio.TaskGroup() as tasks:
-            for same_host in by_host.values():
-                tasks.create_task(look(same_host))
-        return found
+            for host_feeds in by_host.values():
+                tasks.create_task(refresh_host(host_feeds))
+        return results
 
-    async def find(self, address: str) -> tuple[StoredFeed, FeedFacts]:
+    async def discover_feed(self, address: str) -> tuple[StoredFeed, FeedFacts]:
         """Fetch the feed at an address, or the first one that the web page there names.
 
         Raises:
             DomainError: there is none.
         """
         url = address
-        answer, facts = await self._first_look(url, Place.THIS_MACHINE)
+        response, facts = await self._fetch_new_address(url, Place.THIS_MACHINE)
         if facts is not None and not facts.is_feed and facts.feeds:
             url = facts.feeds[0]
-            answer, facts = await self._first_look(url, answer.place)
+            response, facts = await self._fetch_new_address(url, response.place)
         if facts is None or not facts.is_feed:
-            raise NoFeed(
+            raise NoFeedError(
                 ErrorCode.NOT_CAPTURED,
                 f"there is no feed at {address}",
                 "look on the site for a link called RSS, Atom or feed, and add that address",
             )
-        answer, facts, notice = await self._after_move(StoredFeed(0, url), answer, facts)
+        response, facts, notice = await self._follow_move(StoredFeed(0, url), response, facts)
         # The target of a temporary redirect may work only for minutes.
-        return _with_marks(StoredFeed(0, answer.moved_to or url, problem=notice), answer), facts
+        return _with_validators(StoredFeed(0, response.moved_to or url, problem=notice), response), facts
 
-    async def _first_look(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
+    async def _fetch_new_address(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         web_address(url)
-        async with self._hosts[_host(url)]:
+        async with self._host_locks[_host(url)]:
             try:
-                return await self._fetched(StoredFeed(0, url), found_in)
+                return await self._fetch_feed(StoredFeed(0, url), found_in)
             except FetchError as error:
-                if pause := host_pause(usual=self.every, status=error.status, retry_after=error.retry_after):
-                    until = self._env.now() + pause
+                if backoff_ms := host_backoff_ms(
+                    interval_ms=self.default_interval_ms, status=error.status, retry_after=error.retry_after
+                ):
+                    until = self._env.now() + backoff_ms
                     await self._env.store.write(lambda db: _pause_host(db, _host(url), until))
                 raise
 
-    async def take(self, feed: StoredFeed, facts: FeedFacts) -> Plan:
+    async def store_entries(self, feed: StoredFeed, facts: FeedFacts) -> EntriesPlan:
         """Write the entries of a feed that are new or have changed."""
-        now, keep = self._env.now(), self._keep_ms
-        plan = await self._env.store.read(lambda db: plan_entries(db, feed, facts, now=now, keep=keep))
-        made = await self._publisher.sign([one.draft for one in plan.write])
-        await self._publisher.commit(made, in_transaction=remember(plan, made, feed.number, now=now))
+        now, retention_ms = self._env.now(), self._retention_ms
+        plan = await self._env.store.read(
+            lambda db: plan_entries(db, feed, facts, now=now, retention_ms=retention_ms)
+        )
+        signed_drafts = await self._publisher.sign([planned.draft for planned in plan.to_write])
+        await self._publisher.commit(
+            signed_drafts, in_transaction=prepare_entry_updates(plan, signed_drafts, feed.number, now=now)
+        )
         return plan
 
-    async def _look(self, feed: StoredFeed) -> Looked:
-        async with self._hosts[_host(feed.url)]:
+    async def _refresh_feed(self, feed: StoredFeed) -> RefreshResult:
+        async with self._host_locks[_host(feed.url)]:
             # It may have been looked at, or removed, while it waited for its turn.
-            now_stored = await self._env.store.read(lambda db: feed_by_number(db, feed.number))
-            if now_stored is None or now_stored.looked != feed.looked:
-                return Looked(now_stored or feed)
-            if now_stored.not_before > self._env.now():
-                return Looked(now_stored, problem="its server asked for a pause")
-            looked = await self._looked(now_stored)
-            await self._env.store.write(lambda db: _note_look(db, looked))
-        return looked
+            current = await self._env.store.read(lambda db: feed_by_number(db, feed.number))
+            if current is None or current.looked != feed.looked:
+                return RefreshResult(current or feed)
+            if current.not_before > self._env.now():
+                return RefreshResult(current, problem="its server asked for a pause")
+            result = await self._fetch_and_store(current)
+            await self._env.store.write(lambda db: _store_result(db, result))
+        return result
 
-    async def _looked(self, feed: StoredFeed) -> Looked:
-        now, keep = self._env.now(), self._keep_ms
+    async def _fetch_and_store(self, feed: StoredFeed) -> RefreshResult:
+        now, retention_ms = self._env.now(), self._retention_ms
         notice = None if feed.failures else feed.problem
         is_move_due = notice and (feed.looked or 0) // _MOVE_RETRY_MS != now // _MOVE_RETRY_MS
         if is_move_due or await self._env.store.read(
-            lambda db: needs_renewal(db, feed.number, now=now, keep=keep)
+            lambda db: needs_renewal(db, feed.number, now=now, retention_ms=retention_ms)
         ):
             # "Not modified" would prevent the move, or let the entries of a quiet feed expire.
             feed = replace(feed, etag=None, modified=None)
         try:
-            answer, facts = await self._fetched(feed, Place.THIS_MACHINE)
+            response, facts = await self._fetch_feed(feed, Place.THIS_MACHINE)
             if facts is not None:
-                answer, facts, notice = await self._after_move(feed, answer, facts)
-            if facts is None and answer.data is not None:
-                raise NoFeed(ErrorCode.NOT_CAPTURED, "the feed is damaged, or too large to be read")
+                response, facts, notice = await self._follow_move(feed, response, facts)
+            if facts is None and response.data is not None:
+                raise NoFeedError(ErrorCode.NOT_CAPTURED, "the feed is damaged, or too large to be read")
             if facts is not None and not facts.is_feed:
-                raise NoFeed(ErrorCode.NOT_CAPTURED, "there is a page now where the feed was")
-            plan = Plan() if facts is None else await self.take(feed, facts)
+                raise NoFeedError(ErrorCode.NOT_CAPTURED, "there is a page now where the feed was")
+            plan = EntriesPlan() if facts is None else await self.store_entries(feed, facts)
         except DomainError as error:
-            return self._failed(feed, error)
+            return self._failure_result(feed, error)
         except Exception as error:
             # A bug with one feed must neither starve the others nor fetch this one again and again.
             problem = f"the feed could not be read (error {log.failure('feeds.fault', error)} in the log)"
-            return self._failed(feed, DomainError(ErrorCode.NOT_CAPTURED, problem))
-        after = after_success(feed, now=self._env.now(), every=self.every, random=self._env.random())
-        if (moved := answer.moved_to) is not None and not await self._env.store.read(
+            return self._failure_result(feed, DomainError(ErrorCode.NOT_CAPTURED, problem))
+        updated = schedule_after_success(
+            feed, now=self._env.now(), default_interval_ms=self.default_interval_ms, random=self._env.random()
+        )
+        if (moved := response.moved_to) is not None and not await self._env.store.read(
             lambda db: feed_by_url(db, moved)
         ):
             log.event("feeds.moved", feed=feed.number, host=_host(moved))
-            after = replace(after, url=moved)
+            updated = replace(updated, url=moved)
         if facts is not None:
-            after = replace(after, title=after.title or facts.title, site=facts.site or after.site)
-            after = _with_marks(after, answer)
-        return Looked(replace(after, problem=notice), plan.new, len(plan.write) - plan.new)
+            updated = replace(updated, title=updated.title or facts.title, site=facts.site or updated.site)
+            updated = _with_validators(updated, response)
+        return RefreshResult(
+            replace(updated, problem=notice), plan.new_count, len(plan.to_write) - plan.new_count
+        )
 
-    def _failed(self, feed: StoredFeed, error: DomainError) -> Looked:
+    def _failure_result(self, feed: StoredFeed, error: DomainError) -> RefreshResult:
         status, retry_after = None, None
         if isinstance(error, FetchError):
             status, retry_after = error.status, error.retry_after
@@ -229,68 +245,79 @@ class Refresher:
         if feed.problem and not feed.failures:
             # The failure displaces the notice of a move, which only the whole feed brings back.
             feed = replace(feed, etag=None, modified=None)
-        after = after_failure(
-            feed, problem, now=self._env.now(), every=self.every, status=status, retry_after=retry_after
+        updated = schedule_after_failure(
+            feed,
+            problem,
+            now=self._env.now(),
+            default_interval_ms=self.default_interval_ms,
+            status=status,
+            retry_after=retry_after,
         )
-        usual = min(feed.every or self.every, self.every)
-        pause = host_pause(usual=usual, status=status, retry_after=retry_after)
-        return Looked(after, problem=problem, paused_until=self._env.now() + pause if pause else 0)
+        interval_ms = min(feed.every or self.default_interval_ms, self.default_interval_ms)
+        backoff_ms = host_backoff_ms(interval_ms=interval_ms, status=status, retry_after=retry_after)
+        return RefreshResult(
+            updated, problem=problem, paused_until=self._env.now() + backoff_ms if backoff_ms else 0
+        )
 
-    async def _after_move(
-        self, feed: StoredFeed, answer: Answer, facts: FeedFacts
+    async def _follow_move(
+        self, feed: StoredFeed, response: Answer, facts: FeedFacts
     ) -> tuple[Answer, FeedFacts, str | None]:
-        """Follow `itunes:new-feed-url` if the show goes on there, or else return a notice for the user."""
-        own = {_without_secrets(feed.url), _without_secrets(answer.address)}
+        """Follow `itunes:new_facts-feed-url` if the show goes on there, or else return a notice for the
+        user.
+        """
+        own_urls = {_without_secrets(feed.url), _without_secrets(response.address)}
         try:
-            named = web_address(facts.moved_to)
+            announced_url = web_address(facts.moved_to)
         except FetchError:
-            return answer, facts, None
+            return response, facts, None
         # Many feeds name themselves.
-        if _without_secrets(url := str(with_login(named, feed.url))) in own:
-            return answer, facts, None
+        if _without_secrets(url := str(with_login(announced_url, feed.url))) in own_urls:
+            return response, facts, None
 
-        def stay(reason: str) -> tuple[Answer, FeedFacts, str]:
-            advice = f"add {named.with_user(None)} if the show goes on there"
-            return answer, facts, f"the feed names a new address that {reason}; {advice}"
+        def refuse_move(reason: str) -> tuple[Answer, FeedFacts, str]:
+            advice = f"add {announced_url.with_user(None)} if the show goes on there"
+            return response, facts, f"the feed names a new address that {reason}; {advice}"
 
         if _loses_access(feed.url, url):
-            return stay(_LACKS_LOGIN)
+            return refuse_move(_MISSING_LOGIN_REASON)
         try:
-            there, new = await self._fetched(StoredFeed(0, url), answer.place)
-            if new and not own.isdisjoint(map(_without_secrets, (there.address, new.moved_to or url))):
-                return answer, facts, None
+            new_response, new_facts = await self._fetch_feed(StoredFeed(0, url), response.place)
+            if new_facts and not own_urls.isdisjoint(
+                map(_without_secrets, (new_response.address, new_facts.moved_to or url))
+            ):
+                return response, facts, None
         except FetchError as error:
             log.event("feeds.not_moved", feed=feed.number, error=error.message)
-            return stay("pkn could not read")
+            return refuse_move("pkn could not read")
         # It may be abandoned, or be the public part of a paid show.
-        if new is None or not new.entries or _lacks_episodes(new, facts):
-            return stay("lacks episodes")
-        if _loses_access(feed.url, there.moved_to or url):
-            return stay(_LACKS_LOGIN)
-        return replace(there, moved_to=there.moved_to or url), new, None
+        if new_facts is None or not new_facts.entries or _lacks_episodes(new_facts, facts):
+            return refuse_move("lacks episodes")
+        if _loses_access(feed.url, new_response.moved_to or url):
+            return refuse_move(_MISSING_LOGIN_REASON)
+        return replace(new_response, moved_to=new_response.moved_to or url), new_facts, None
 
-    async def _fetched(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
+    async def _fetch_feed(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         """Fetch a feed; without facts where it has not changed, or cannot be read."""
-        answer = await self._client.fetch(
+        response = await self._client.fetch(
             feed.url,
-            limits=LIMITS,
+            limits=FEED_LIMITS,
             validators=Validators(feed.etag, feed.modified),
             found_in=found_in,
             login=feed.url,
         )
-        if answer.data is None:
-            return answer, None
-        read = await asyncio.to_thread(
-            self._reader.feed, answer.data, answer.address, answer.media_type, answer.charset
+        if response.data is None:
+            return response, None
+        facts = await asyncio.to_thread(
+            self._reader.feed, response.data, response.address, response.media_type, response.charset
         )
-        return answer, read
+        return response, facts
 
 
-def _note_look(db: sqlite3.Connection, looked: Looked) -> None:
-    put_feed(db, looked.feed)
+def _store_result(db: sqlite3.Connection, result: RefreshResult) -> None:
+    put_feed(db, result.feed)
     forget_orphaned_entry_data(db)
-    if looked.paused_until:
-        _pause_host(db, _host(looked.feed.url), looked.paused_until)
+    if result.paused_until:
+        _pause_host(db, _host(result.feed.url), result.paused_until)
 
 
 def _pause_host(db: sqlite3.Connection, host: str, until: int) -> None:
@@ -299,8 +326,8 @@ def _pause_host(db: sqlite3.Connection, host: str, until: int) -> None:
             put_feed(db, replace(feed, not_before=until))
 
 
-def _with_marks(feed: StoredFeed, answer: Answer) -> StoredFeed:
-    return replace(feed, etag=answer.validators.etag, modified=answer.validators.last_modified)
+def _with_validators(feed: StoredFeed, response: Answer) -> StoredFeed:
+    return replace(feed, etag=response.validators.etag, modified=response.validators.last_modified)
 
 
 def _without_secrets(url: str) -> str:
@@ -311,10 +338,10 @@ def _without_secrets(url: str) -> str:
 def _loses_access(old: str, new: str) -> bool:
     """Tell whether a new address lacks a password or a token of the query, whatever episodes it lists."""
     before, after = web_address(old), web_address(new)
-    values = (value or key for key, value in before.query.items() if key not in _PUBLIC_KEYS)
+    values = (value or key for key, value in before.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (before.user, before.password, *values)
-    kept = (after.user, after.password, *chain(*after.query.items()), *after.parts)
-    return not set(filter(None, tokens)).issubset(kept)
+    new_parts = (after.user, after.password, *chain(*after.query.items()), *after.parts)
+    return not set(filter(None, tokens)).issubset(new_parts)
 
 
 def _lacks_episodes(new: FeedFacts, old: FeedFacts) -> bool:
@@ -332,5 +359,5 @@ def _host(url: str) -> str:
     return (urlsplit(url).hostname or "").lower()
 
 
-def _is_here(url: str) -> bool:
+def _is_local_url(url: str) -> bool:
     return place_of_host(_host(url)) is Place.THIS_MACHINE

@@ -59,13 +59,13 @@ from pknd.storage.store.sources.feeds import (
 from pknd.storage.store.sources.shared_feeds import (
     follow_feed,
 )
-from pknd.transfer.feeds.enclosures import Enclosures
-from pknd.transfer.feeds.opml import opml_of
-from pknd.transfer.feeds.refresher import LIMITS, Looked, Refresher
-from pknd.transfer.feeds.schedule import MIN_INTERVAL_MS, after_success
+from pknd.transfer.feeds.enclosures import EnclosureDownloader
+from pknd.transfer.feeds.opml import render_opml
+from pknd.transfer.feeds.refresher import FEED_LIMITS, FeedRefresher, RefreshResult
+from pknd.transfer.feeds.schedule import MIN_INTERVAL_MS, schedule_after_success
 
 MAX_FEEDS = 5_000
-_NUMBER_CHARS = 10
+_NUMBER_DIGITS_LIMIT = 10
 
 
 class FeedService:
@@ -74,17 +74,17 @@ class FeedService:
     def __init__(
         self,
         env: Environment,
-        refresher: Refresher,
+        refresher: FeedRefresher,
         reader: FeedReader,
         deleting: DeletionService,
-        enclosures: Enclosures,
+        downloader: EnclosureDownloader,
         news: NewsFeed,
     ) -> None:
         self._news = news
         self._env = env
         self._refresher = refresher
         self._reader = reader
-        self._enclosures = enclosures
+        self._downloader = downloader
         self._deleting = deleting
 
     async def add(self, request: AddFeedRequest) -> AddedFeeds:
@@ -99,77 +99,91 @@ class FeedService:
                 ErrorCode.BAD_REQUEST, "a feed is looked at every 5 minutes at most", "allow more time"
             )
         if request.path is not None:
-            return await self._add_list(Path(request.path), tags, request.every)
+            return await self._add_from_opml(Path(request.path), tags, request.every)
         address = request.address or ""
         address = address.strip() if "://" in address else f"https://{address.strip()}"
         known = await self._env.store.read(lambda db: feed_by_url(db, address))
         if known is not None:
-            return AddedFeeds((), (await self._told(known),))
-        found, facts = await self._refresher.find(address)
+            return AddedFeeds((), (await self._describe_feed(known),))
+        discovered, facts = await self._refresher.discover_feed(address)
         feed = replace(
-            found,
+            discovered,
             title=facts.title,
             site=facts.site,
             tags=tags,
             every=request.every,
             added=self._env.now(),
         )
-        feed = after_success(feed, now=self._env.now(), every=self._refresher.every, random=0.5)
-        feed = replace(feed, problem=found.problem)
-        feed, is_new = await self._env.store.write(lambda db: _added(db, feed))
+        feed = schedule_after_success(
+            feed, now=self._env.now(), default_interval_ms=self._refresher.default_interval_ms, random=0.5
+        )
+        feed = replace(feed, problem=discovered.problem)
+        feed, is_new = await self._env.store.write(lambda db: _add_if_new(db, feed))
         if not is_new:
-            return AddedFeeds((), (await self._told(feed),))
-        await self._refresher.take(feed, facts)
-        told = await self._told(feed)
-        return AddedFeeds((told,), entries=told.entries, older=facts.older)
+            return AddedFeeds((), (await self._describe_feed(feed),))
+        await self._refresher.store_entries(feed, facts)
+        description = await self._describe_feed(feed)
+        return AddedFeeds((description,), entries=description.entries, older=facts.older)
 
-    async def feeds(self) -> Feeds:
+    async def list_feeds(self) -> Feeds:
         """List the feeds by title."""
         await self._news.wait_until_caught_up()
 
-        def work(db: sqlite3.Connection) -> Feeds:
+        def read_feeds(db: sqlite3.Connection) -> Feeds:
             counts = entry_counts(db)
-            return Feeds(tuple(self._shape(one, counts) for one in all_feeds(db)))
+            return Feeds(tuple(self._to_api_feed(feed, counts) for feed in all_feeds(db)))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_feeds)
 
-    async def entries(self, wanted: EntryFilter) -> Entries:
+    async def list_entries(self, entry_filter: EntryFilter) -> Entries:
         await self._news.wait_until_caught_up()
-        summary = self._news.summary_reader()
+        read_summary = self._news.summary_reader()
 
-        def work(db: sqlite3.Connection) -> Entries:
-            rows = [row for row in self._rows(db, wanted.feed) if row[2] or not wanted.unread]
-            shown = (
+        def read_entries(db: sqlite3.Connection) -> Entries:
+            rows = [
+                row for row in self._entry_rows(db, entry_filter.feed) if row[2] or not entry_filter.unread
+            ]
+            page = (
                 Entry(
-                    summary(db, held), bool(is_unread), len(enclosures_of(db, item)), _is_downloaded(db, held)
+                    read_summary(db, stored),
+                    bool(is_unread),
+                    len(enclosures_of(db, item)),
+                    _is_downloaded(db, stored),
                 )
-                for row, item, is_unread in rows[wanted.offset : wanted.offset + wanted.limit]
-                if (held := get_by_rowid(db, row))
+                for row, item, is_unread in rows[
+                    entry_filter.offset : entry_filter.offset + entry_filter.limit
+                ]
+                if (stored := get_by_rowid(db, row))
             )
-            return Entries(tuple(shown), len(rows), sum(is_unread for _, _, is_unread in rows))
+            return Entries(tuple(page), len(rows), sum(is_unread for _, _, is_unread in rows))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_entries)
 
     async def mark_seen(self, request: SeenEntries) -> Feeds:
-        rows, named = await self._env.store.read(lambda db: self._rows(db, request.feed)), request.items
+        rows, item_ids = (
+            await self._env.store.read(lambda db: self._entry_rows(db, request.feed)),
+            request.items,
+        )
         items = [
-            item for _, item, is_unread in rows if is_unread and (named is None or cid_text(item) in named)
+            item
+            for _, item, is_unread in rows
+            if is_unread and (item_ids is None or cid_text(item) in item_ids)
         ]
         await self._env.store.write(lambda db: mark_items_seen(db, items, now=self._env.now()))
-        return await self.feeds()
+        return await self.list_feeds()
 
-    def _rows(self, db: sqlite3.Connection, feed: str | None) -> list[tuple[int, Cid, bool]]:
-        return entry_rows(db, _found(db, feed).number if feed else None, now=self._env.now())
+    def _entry_rows(self, db: sqlite3.Connection, feed: str | None) -> list[tuple[int, Cid, bool]]:
+        return entry_rows(db, _find_feed(db, feed).number if feed else None, now=self._env.now())
 
     async def remove(self, ref: str, *, entries: bool) -> RemovedFeed:
         """Stop following a feed. `entries`: retract its entries as well, but for those that the user has
         tagged, rated, commented on or edited."""
-        feed = await self._env.store.read(lambda db: _found(db, ref))
-        told = await self._told(feed)
+        feed = await self._env.store.read(lambda db: _find_feed(db, ref))
+        description = await self._describe_feed(feed)
         retracted: Sequence[str] = ()
         if entries:
-            found = await self._env.store.read(lambda db: removable_entries(db, feed.number))
-            retracted = [cid_text(item) for item in found]
+            removable = await self._env.store.read(lambda db: removable_entries(db, feed.number))
+            retracted = [cid_text(item) for item in removable]
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
         for item in retracted:
             try:
@@ -179,57 +193,63 @@ class FeedService:
                 if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):
                     raise
         await self._env.store.write(forget_orphaned_entry_data)
-        return RemovedFeed(told, len(retracted))
+        return RemovedFeed(description, len(retracted))
 
     async def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]:
         """Look at feeds now, except where a site must be left alone."""
 
-        def work(db: sqlite3.Connection) -> list[StoredFeed]:
+        def select_feeds(db: sqlite3.Connection) -> list[StoredFeed]:
             if request.feeds:
                 return list(
-                    {feed.number: feed for feed in (_found(db, ref) for ref in request.feeds)}.values()
+                    {feed.number: feed for feed in (_find_feed(db, ref) for ref in request.feeds)}.values()
                 )
             return [feed for feed in all_feeds(db) if feed.due is not None]
 
-        wanted = await self._env.store.read(work)
+        selected = await self._env.store.read(select_feeds)
         now = self._env.now()
-        ready = [feed for feed in wanted if feed.not_before <= now]
-        done: asyncio.Queue[Looked] = asyncio.Queue()
-        looking = asyncio.ensure_future(self._refresher.look_at(ready, done.put_nowait))
-        looking.add_done_callback(lambda _: done.put_nowait(_OVER))
+        ready = [feed for feed in selected if feed.not_before <= now]
+        result_queue: asyncio.Queue[RefreshResult] = asyncio.Queue()
+        task = asyncio.ensure_future(self._refresher.refresh_feeds(ready, result_queue.put_nowait))
+        task.add_done_callback(lambda _: result_queue.put_nowait(_END_OF_RESULTS))
         try:
             yield Progress(0, len(ready))
-            number = 0
-            while (looked := await done.get()) is not _OVER:
-                number += 1
-                yield Progress(number, len(ready), _name(looked.feed))
-            found = await looking
+            done_count = 0
+            while (result := await result_queue.get()) is not _END_OF_RESULTS:
+                done_count += 1
+                yield Progress(done_count, len(ready), _display_name(result.feed))
+            results = await task
         finally:
-            looking.cancel()
-        offline = {feed.number for feed in ready} - {one.feed.number for one in found}
-        failed = [FeedProblem(_name(one.feed), one.problem) for one in found if one.problem is not None]
+            task.cancel()
+        offline = {feed.number for feed in ready} - {result.feed.number for result in results}
+        failed = [
+            FeedProblem(_display_name(result.feed), result.problem)
+            for result in results
+            if result.problem is not None
+        ]
         failed += [
-            FeedProblem(_name(one), "this computer is offline") for one in ready if one.number in offline
+            FeedProblem(_display_name(feed), "this computer is offline")
+            for feed in ready
+            if feed.number in offline
         ]
         yield RefreshedFeeds(
-            len(found),
-            sum(one.new for one in found),
-            sum(one.changed for one in found),
+            len(results),
+            sum(result.new_count for result in results),
+            sum(result.changed_count for result in results),
             tuple(failed),
             tuple(
-                FeedProblem(_name(feed), feed.problem or "its server asked for a pause")
-                for feed in wanted
+                FeedProblem(_display_name(feed), feed.problem or "its server asked for a pause")
+                for feed in selected
                 if feed.not_before > now
             ),
         )
 
     def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
         """Download the recording of an entry."""
-        return self._enclosures.download(request)
+        return self._downloader.download(request)
 
-    async def exported(self) -> FeedList:
+    async def export_opml(self) -> FeedList:
         """Write the feeds as an OPML file."""
-        return FeedList(opml_of(await self._env.store.read(all_feeds)))
+        return FeedList(render_opml(await self._env.store.read(all_feeds)))
 
     async def count_new(self, path: Path) -> int:
         """Count the feeds of an OPML file that are not followed yet.
@@ -237,77 +257,77 @@ class FeedService:
         Raises:
             DomainError: it cannot be read, or has no feeds.
         """
-        found = {one.url for one in await asyncio.to_thread(self._listed, path)}
-        return await self._env.store.read(lambda db: sum(feed_by_url(db, url) is None for url in found))
+        urls = {listed_feed.url for listed_feed in await asyncio.to_thread(self._read_opml, path)}
+        return await self._env.store.read(lambda db: sum(feed_by_url(db, url) is None for url in urls))
 
-    async def _add_list(self, path: Path, tags: tuple[str, ...], every: int | None) -> AddedFeeds:
-        found = await asyncio.to_thread(self._listed, path)
+    async def _add_from_opml(self, path: Path, tags: tuple[str, ...], interval_ms: int | None) -> AddedFeeds:
+        listed_feeds = await asyncio.to_thread(self._read_opml, path)
         now = self._env.now()
         usable, refused = [], []
-        for one in found:
+        for listed_feed in listed_feeds:
             try:
-                web_address(one.url)
+                web_address(listed_feed.url)
             except DomainError:
-                refused.append(one.url)
+                refused.append(listed_feed.url)
             else:
-                usable.append(one)
+                usable.append(listed_feed)
 
-        def work(db: sqlite3.Connection) -> list[tuple[StoredFeed, bool]]:
+        def add_feeds(db: sqlite3.Connection) -> list[tuple[StoredFeed, bool]]:
             return [
-                _added(
+                _add_if_new(
                     db,
                     StoredFeed(
                         0,
-                        one.url,
-                        one.title,
-                        tags=tuple(dict.fromkeys((*tags, *_usable_tags(one.tags)))),
-                        every=every,
+                        listed_feed.url,
+                        listed_feed.title,
+                        tags=tuple(dict.fromkeys((*tags, *_usable_tags(listed_feed.tags)))),
+                        every=interval_ms,
                         added=now,
                         due=now,
                     ),
                 )
-                for one in usable
+                for listed_feed in usable
             ]
 
-        written = await self._env.store.write(work)
+        written = await self._env.store.write(add_feeds)
         counts = await self._env.store.read(entry_counts)
         return AddedFeeds(
-            tuple(self._shape(feed, counts) for feed, is_new in written if is_new),
-            tuple(self._shape(feed, counts) for feed, is_new in written if not is_new),
+            tuple(self._to_api_feed(feed, counts) for feed, is_new in written if is_new),
+            tuple(self._to_api_feed(feed, counts) for feed, is_new in written if not is_new),
             tuple(refused),
         )
 
-    def _listed(self, path: Path) -> list[ListedFeed]:
+    def _read_opml(self, path: Path) -> list[ListedFeed]:
         try:
             with open_regular(path) as file:
-                data = file.read(LIMITS.most_bytes + 1)
+                data = file.read(FEED_LIMITS.most_bytes + 1)
         except OSError as error:
             raise DomainError(
                 ErrorCode.NOT_CAPTURED, f"{shown(path)} cannot be read: {error.strerror}", "check the path"
             ) from error
-        found = self._reader.feeds_in(data) if len(data) <= LIMITS.most_bytes else None
-        if not found:
+        listed_feeds = self._reader.feeds_in(data) if len(data) <= FEED_LIMITS.most_bytes else None
+        if not listed_feeds:
             raise DomainError(
                 ErrorCode.NOT_CAPTURED,
                 f"{shown(path)} has no feeds in it",
                 "give an OPML file, as readers of feeds export it",
             )
-        return found
+        return listed_feeds
 
-    async def _told(self, feed: StoredFeed) -> Feed:
+    async def _describe_feed(self, feed: StoredFeed) -> Feed:
         await self._news.wait_until_caught_up()
         counts = await self._env.store.read(entry_counts)
-        return self._shape(feed, counts)
+        return self._to_api_feed(feed, counts)
 
-    def _shape(self, feed: StoredFeed, counts: dict[int, tuple[int, int]]) -> Feed:
+    def _to_api_feed(self, feed: StoredFeed, counts: dict[int, tuple[int, int]]) -> Feed:
         entries, unread = counts.get(feed.number, (0, 0))
         return Feed(
             number=feed.number,
             url=feed.url,
-            title=_name(feed),
+            title=_display_name(feed),
             site=feed.site,
             tags=feed.tags,
-            every=feed.every or self._refresher.every,
+            every=feed.every or self._refresher.default_interval_ms,
             entries=entries,
             unread=unread,
             added=feed.added,
@@ -318,7 +338,7 @@ class FeedService:
         )
 
 
-_OVER = Looked(StoredFeed(0, ""))
+_END_OF_RESULTS = RefreshResult(StoredFeed(0, ""))
 """Stands behind the last feed of a refresh."""
 
 
@@ -326,7 +346,7 @@ def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
     return any(map(is_recording, downloads_of(db, entry.record)))
 
 
-def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
+def _add_if_new(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
     """Store a feed, and tell whether it is new."""
     known = feed_by_url(db, feed.url)
     if known is not None:
@@ -336,26 +356,28 @@ def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
     return follow_feed(db, feed), True
 
 
-def _found(db: sqlite3.Connection, ref: str) -> StoredFeed:
+def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:
     """Find a feed by its number, its address, or a part of its title that no other has.
 
     Raises:
         DomainError: there is none, or there are several.
     """
-    wanted = ref.strip()
+    reference = ref.strip()
     by_number = (
-        feed_by_number(db, int(wanted))
-        if wanted.isascii() and wanted.isdigit() and len(wanted) < _NUMBER_CHARS
+        feed_by_number(db, int(reference))
+        if reference.isascii() and reference.isdigit() and len(reference) < _NUMBER_DIGITS_LIMIT
         else None
     )
-    if (found := by_number or feed_by_url(db, wanted)) is not None:
+    if (found := by_number or feed_by_url(db, reference)) is not None:
         return found
-    alike = [one for one in all_feeds(db) if wanted.casefold() in f"{one.title} {one.url}".casefold()]
-    if len(alike) == 1:
-        return alike[0]
+    matches = [
+        feed for feed in all_feeds(db) if reference.casefold() in f"{feed.title} {feed.url}".casefold()
+    ]
+    if len(matches) == 1:
+        return matches[0]
     raise DomainError(
         ErrorCode.BAD_REFERENCE,
-        f'{len(alike)} feeds match "{ref}"' if alike else f'no feed matches "{ref}"',
+        f'{len(matches)} feeds match "{ref}"' if matches else f'no feed matches "{ref}"',
         NextStep(Step.LIST_FEEDS),
     )
 
@@ -367,5 +389,5 @@ def _usable_tags(tags: Sequence[str]) -> tuple[str, ...]:
     return clean_tags(tag for tag in cut if tag.strip("# "))
 
 
-def _name(feed: StoredFeed) -> str:
+def _display_name(feed: StoredFeed) -> str:
     return feed.title or feed.url

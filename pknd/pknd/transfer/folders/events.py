@@ -8,32 +8,32 @@ from pathlib import Path
 
 from pkn_system import system
 
-_GROUP_MS = 400
+_DEBOUNCE_MS = 400
 """Changes within this time are told together."""
-_STEP_MS = 200
+_POLL_INTERVAL_MS = 200
 """Between two looks of the watching thread at what the system has told it."""
-_ROOT_MS = 2000
+_ROOT_CHECK_INTERVAL_MS = 2000
 """Time between checks of a tree's root. Windows does not report its renaming, and watches on there."""
 
 
-def _identity(folder: str) -> tuple[int, int] | None:
+def _folder_identity(folder: str) -> tuple[int, int] | None:
     try:
-        found = Path(folder).stat()
+        folder_stat = Path(folder).stat()
     except OSError:
         return None
-    return found.st_dev, found.st_ino
+    return folder_stat.st_dev, folder_stat.st_ino
 
 
-def is_text(path: str) -> bool:
+def is_utf8_path(path: str) -> bool:
     """Tell whether a path is UTF-8, as watchfiles needs it."""
-    return path.isascii() or not any("\udc80" <= one <= "\udcff" for one in path)
+    return path.isascii() or not any("\udc80" <= char <= "\udcff" for char in path)
 
 
-class FolderEvents:
-    """Watch on folders. `changed` is called in the event loop's thread or any other, and says only that
+class FolderWatcher:
+    """Watch on folders. `on_change` is called in the event loop's thread or any other, and says only that
     something has changed: names that are not UTF-8 have no event of their own."""
 
-    def __init__(self, folders: Iterable[str], root: str, changed: Callable[[], None]) -> None:
+    def __init__(self, folders: Iterable[str], root: str, on_change: Callable[[], None]) -> None:
         """Begin to watch; blocking.
 
         Raises:
@@ -43,11 +43,11 @@ class FolderEvents:
         from watchfiles._rust_notify import RustNotify
 
         # One watch a folder leaves out what imports leave out.
-        whole = system.watches_trees
-        paths = [root] if whole else [one for one in sorted(folders) if is_text(one)]
-        self._root, self._identity = root, _identity(root) if whole else None
-        self._notify = RustNotify(paths, False, False, 0, whole, False)
-        self._changed = changed
+        is_recursive = system.watches_trees
+        paths = [root] if is_recursive else [folder for folder in sorted(folders) if is_utf8_path(folder)]
+        self._root, self._root_identity = root, _folder_identity(root) if is_recursive else None
+        self._notify = RustNotify(paths, False, False, 0, is_recursive, False)
+        self._on_change = on_change
         self._paths = frozenset(paths)
         self._stop = threading.Event()
         self.is_broken = False
@@ -61,23 +61,28 @@ class FolderEvents:
         from watchfiles import Change
 
         system.lower_thread_priority()
-        whole = system.watches_trees
+        is_recursive = system.watches_trees
         with self._notify:
             while not self._stop.is_set():
                 try:
-                    found = self._notify.watch(_GROUP_MS, _STEP_MS, _ROOT_MS if whole else 0, self._stop)
+                    changes = self._notify.watch(
+                        _DEBOUNCE_MS,
+                        _POLL_INTERVAL_MS,
+                        _ROOT_CHECK_INTERVAL_MS if is_recursive else 0,
+                        self._stop,
+                    )
                 except Exception:
                     # Once it has met a name that it cannot decode, it tells nothing else.
                     self.is_broken = True
-                    self._changed()
+                    self._on_change()
                     return
-                if whole and _identity(self._root) != self._identity:
+                if is_recursive and _folder_identity(self._root) != self._root_identity:
                     self.is_broken = True
-                    self._changed()
+                    self._on_change()
                     return
-                if isinstance(found, set):
+                if isinstance(changes, set):
                     # A watch ends with its folder, even if another one takes the name at once.
                     self.is_broken |= any(
-                        kind == Change.deleted and path in self._paths for kind, path in found
+                        kind == Change.deleted and path in self._paths for kind, path in changes
                     )
-                    self._changed()
+                    self._on_change()

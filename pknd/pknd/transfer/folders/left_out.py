@@ -19,114 +19,123 @@ from pknd.storage.store.sources.kept_back import (
     has_kept_back_files,
     remember_kept_back,
 )
-from pknd.transfer.folders.events import FolderEvents
-from pknd.transfer.folders.own_thread import in_own_thread
-from pknd.transfer.importing.file_marks import marks_of
-from pknd.transfer.importing.kept_files import lasting_row, matching_rows
-from pknd.transfer.importing.remembering import RememberedPath, folder_entries, loose_entries, new_rows
+from pknd.transfer.folders.events import FolderWatcher
+from pknd.transfer.folders.own_thread import run_in_own_thread
+from pknd.transfer.importing.file_hashes import hash_file
+from pknd.transfer.importing.kept_back_check import build_lasting_row, find_kept_back_rows
+from pknd.transfer.importing.kept_back_rows import (
+    RememberedPath,
+    build_kept_back_rows,
+    folders_to_remember,
+    single_files_to_remember,
+)
 
-_STALE_SECONDS = 600.0
+_RELIST_INTERVAL_S = 600.0
 """Between two listings of watched folders: an event may get lost."""
-_BUSY_SHARE = 1 / 50
+_MAX_BUSY_SHARE = 1 / 50
 """Most of the time that listings take while ignored files change all the time."""
 
 
-class LeftOut:
+class LeftOutRecorder:
     """Recorder of what a folder's scans leave out. It watches the small ignored folders, which scans skip."""
 
     def __init__(self, env: Environment, root: str) -> None:
         self._env = env
         self._root = root
-        self._folders: list[FoundFile] = []
-        self._watched: frozenset[str] = frozenset()
-        self._events: FolderEvents | None = None
-        self._listed = -inf
-        self._wake = Wakeup()
-        self._turn = asyncio.Lock()
-        self._checked: dict[str, bytes] = {}
+        self._ignored_folders: list[FoundFile] = []
+        self._watched_folders: frozenset[str] = frozenset()
+        self._watcher: FolderWatcher | None = None
+        self._listed_at = -inf
+        self._wakeup = Wakeup()
+        self._listing_lock = asyncio.Lock()
+        self._checked_stamps: dict[str, bytes] = {}
 
     async def run(self) -> None:
         """Note the changes in ignored folders, until cancelled."""
         try:
             while True:
-                await self._wake.wait()
+                await self._wakeup.wait()
                 began = self._env.monotonic()
                 await self._list_folders(is_due=False)
-                await asyncio.sleep((self._env.monotonic() - began) / _BUSY_SHARE)
+                await asyncio.sleep((self._env.monotonic() - began) / _MAX_BUSY_SHARE)
         finally:
             self.stop_watching()
 
-    async def note(self, others: Sequence[FoundFile], *, has_events: bool) -> None:
+    async def record_skipped(self, skipped_files: Sequence[FoundFile], *, has_events: bool) -> None:
         """Remember what a scan has left out. This comes before anything of that scan is published."""
-        await self._remember(await in_own_thread(partial(loose_entries, others)))
-        folders = [file for file in others if file.memory in (Memory.FOLDER, Memory.TREE)]
-        is_watched = has_events and (self._events is not None or not self._watched)
-        is_due = folders != self._folders or not is_watched
-        self._folders = folders
+        await self._store_paths(await run_in_own_thread(partial(single_files_to_remember, skipped_files)))
+        folders = [file for file in skipped_files if file.memory in (Memory.FOLDER, Memory.TREE)]
+        is_watched = has_events and (self._watcher is not None or not self._watched_folders)
+        is_due = folders != self._ignored_folders or not is_watched
+        self._ignored_folders = folders
         await self._list_folders(is_due=is_due)
 
-    async def recognise(self, stamps: Mapping[str, bytes]) -> None:
+    async def record_kept_back_copies(self, stamps: Mapping[str, bytes]) -> None:
         """Remember the changed files that are kept-back ones, before an edit hides that."""
-        fresh = [path for path, stamp in stamps.items() if self._checked.get(path) != stamp]
-        if fresh:
-            await self._write(
-                await in_own_thread(lambda: self._env.store.read_blocking(partial(_copies, fresh)))
+        unchecked = [path for path, stamp in stamps.items() if self._checked_stamps.get(path) != stamp]
+        if unchecked:
+            await self._write_rows(
+                await run_in_own_thread(
+                    lambda: self._env.store.read_blocking(partial(_rows_for_copies, unchecked))
+                )
             )
-        self._checked = dict(stamps)
+        self._checked_stamps = dict(stamps)
 
     def stop_watching(self) -> None:
-        if self._events is not None:
-            self._events.close()
-        self._events = None
+        if self._watcher is not None:
+            self._watcher.close()
+        self._watcher = None
 
     async def _list_folders(self, *, is_due: bool) -> None:
-        async with self._turn:
+        async with self._listing_lock:
             now = self._env.monotonic()
-            if not is_due and now < self._listed + _STALE_SECONDS:
+            if not is_due and now < self._listed_at + _RELIST_INTERVAL_S:
                 return
-            self._listed = now
-            entries = await in_own_thread(partial(folder_entries, self._folders))
-            await self._remember(entries)
+            self._listed_at = now
+            entries = await run_in_own_thread(partial(folders_to_remember, self._ignored_folders))
+            await self._store_paths(entries)
             folders = frozenset(entry.path for entry in entries if entry.extent is Extent.FOLDER)
-            if folders != self._watched or self._events is None or self._events.is_broken:
+            if folders != self._watched_folders or self._watcher is None or self._watcher.is_broken:
                 await self._watch(folders)
 
     async def _watch(self, folders: frozenset[str]) -> None:
         self.stop_watching()
-        self._watched = folders
+        self._watched_folders = folders
         if not folders:
             return
-        tell = from_any_thread(self._note_event)
+        on_change = from_any_thread(self._on_event)
         try:
-            self._events = await in_own_thread(partial(FolderEvents, folders, self._root, tell))
+            self._watcher = await run_in_own_thread(partial(FolderWatcher, folders, self._root, on_change))
         except Exception:
             # The library has no base class for its errors. Without a watch, each scan lists the folders.
             return
         # Something may have changed before the watch began.
-        self._note_event()
+        self._on_event()
 
-    def _note_event(self) -> None:
-        self._listed = -inf
-        self._wake.set()
+    def _on_event(self) -> None:
+        self._listed_at = -inf
+        self._wakeup.set()
 
-    async def _remember(self, entries: Sequence[RememberedPath]) -> None:
+    async def _store_paths(self, entries: Sequence[RememberedPath]) -> None:
         if entries:
-            await self._write(await in_own_thread(partial(new_rows, self._env.store, entries)))
+            await self._write_rows(
+                await run_in_own_thread(partial(build_kept_back_rows, self._env.store, entries))
+            )
 
-    async def _write(self, rows: Sequence[KeptBackFile]) -> None:
+    async def _write_rows(self, rows: Sequence[KeptBackFile]) -> None:
         if rows:
             await self._env.store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
 
 
-def _copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
+def _rows_for_copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
     """Make rows for the files that have a kept-back file's path, identity or content."""
     rows = []
-    for marks in filter(None, map(marks_of, paths if has_kept_back_files(db) else ())):
-        matched = matching_rows(db, marks, is_new=False)
-        own = [row for row in matched if row.place == marks.place]
-        if any(row.reason == Reason.NARROWER for row in own):
+    for marks in filter(None, map(hash_file, paths if has_kept_back_files(db) else ())):
+        matched = find_kept_back_rows(db, marks, is_new=False)
+        same_path_rows = [row for row in matched if row.place == marks.path_hash]
+        if any(row.reason == Reason.NARROWER for row in same_path_rows):
             continue
-        if (row := lasting_row(marks, matched)) is not None:
+        if (row := build_lasting_row(marks, matched)) is not None:
             # An audience that the user has added since is their yes, which the import has to see.
             rows.append(row._replace(names_readers=any(cause.names_readers for cause in matched)))
     return rows

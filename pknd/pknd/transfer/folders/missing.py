@@ -33,189 +33,235 @@ from pknd.storage.store.sources.source_files import (
     source_paths_below,
     sources_below,
 )
-from pknd.transfer.folders.scan import Scan
-from pknd.transfer.importing.missing_files import gone_from
+from pknd.transfer.folders.scan import FolderScan
+from pknd.transfer.importing.missing_files import find_missing_files
 
 _MIN_SIMILARITY = 0.5
 """Git's default for renamed files. A file that is so like a missing note may be that note."""
-_FRAME = re.compile(r"#+ .*|.*[:?][*_]*")
+_TEMPLATE_LINE = re.compile(r"#+ .*|.*[:?][*_]*")
 _MAX_COMPARED_TEXTS = 200
 """Of each side, texts that are compared; a folder that was replaced whole is a new one."""
 
 
 @value_class
-class Missing:
+class MissingFiles:
     """`paths` are those of published files that are not there. `renamed` has the earlier path of each renamed
-    file, and `gone` the items of the others. `doubted` are new files that may be notes for fewer readers."""
+    file, and `gone_files` the items of the others. `doubted` are new files that may be notes for fewer
+    readers."""
 
     paths: frozenset[bytes] = frozenset()
     renamed: Mapping[Path, Path] = field(default_factory=dict)
-    gone: tuple[GoneFile, ...] = ()
+    gone_files: tuple[GoneFile, ...] = ()
     doubted: frozenset[Path] = frozenset()
-    unread: Mapping[Path, OSError] = field(default_factory=dict)
+    unreadable: Mapping[Path, OSError] = field(default_factory=dict)
     """New files that could not be compared with the missing ones."""
 
 
-def find_missing(
+def check_missing_files(
     env: Environment,
     folder: FollowedFolder,
-    found: Scan,
+    scan_result: FolderScan,
     changed: Collection[str],
-    before: Missing,
+    previous: MissingFiles,
     *,
-    fresh: bool,
-) -> Missing:
+    has_new_files: bool,
+) -> MissingFiles:
     """Find missing files; blocking. Renamed ones are recognised at once, before somebody changes them.
 
-    `before` is the last result, and `fresh` says that there are new files since.
+    `previous` is the last result, and `has_new_files` says that there are new files since.
     """
-    places = env.store.read_blocking(partial(source_paths_below, folder=folder.path))
-    here = set(map(os.fsencode, found.stamps))
-    here.update(os.fsencode(one.path) for one in found.others)
-    paths = frozenset(path for path in places - here if not _is_in_cloud(path, here))
+    published_paths = env.store.read_blocking(partial(source_paths_below, folder=folder.path))
+    present = set(map(os.fsencode, scan_result.stamps))
+    present.update(os.fsencode(file.path) for file in scan_result.skipped_files)
+    paths = frozenset(path for path in published_paths - present if not _is_in_cloud(path, present))
     if not paths:
-        return Missing()
-    new = [Path(path) for path in changed if os.fsencode(path) not in places]
-    renamed = {now: was for now, was in before.renamed.items() if now in new and os.fsencode(was) in paths}
-    doubted = before.doubted.intersection(new)
-    known = Missing()
-    if fresh or before.unread or paths != before.paths:
-        known = _recognised(env, folder, paths, [one for one in new if one not in renamed], renamed, before)
-        renamed, doubted = {**renamed, **known.renamed}, doubted | known.doubted
-    elif (renamed, doubted) == (before.renamed, before.doubted):
-        return before
-    everything = set(map(Path, found.stamps)) | {one.path for one in found.others}
-    gone, _ = gone_from(env, [folder.path], everything, set(renamed.values()))
-    return Missing(
-        paths, renamed, tuple(file for file in gone if os.fsencode(file.path) in paths), doubted, known.unread
+        return MissingFiles()
+    new_files = [Path(path) for path in changed if os.fsencode(path) not in published_paths]
+    renamed = {
+        new_path: old_path
+        for new_path, old_path in previous.renamed.items()
+        if new_path in new_files and os.fsencode(old_path) in paths
+    }
+    doubted = previous.doubted.intersection(new_files)
+    detected = MissingFiles()
+    if has_new_files or previous.unreadable or paths != previous.paths:
+        detected = _detect_renames(
+            env, folder, paths, [path for path in new_files if path not in renamed], renamed, previous
+        )
+        renamed, doubted = {**renamed, **detected.renamed}, doubted | detected.doubted
+    elif (renamed, doubted) == (previous.renamed, previous.doubted):
+        return previous
+    everything = set(map(Path, scan_result.stamps)) | {file.path for file in scan_result.skipped_files}
+    gone, _ = find_missing_files(env, [folder.path], everything, set(renamed.values()))
+    return MissingFiles(
+        paths,
+        renamed,
+        tuple(file for file in gone if os.fsencode(file.path) in paths),
+        doubted,
+        detected.unreadable,
     )
 
 
-def _recognised(
+def _detect_renames(
     env: Environment,
     folder: FollowedFolder,
     paths: Collection[bytes],
-    new: list[Path],
+    new_files: list[Path],
     renamed: Mapping[Path, Path],
-    before: Missing,
-) -> Missing:
-    if not new:
-        return Missing()
-    known = set(renamed.values())
-    below = env.store.read_blocking(partial(sources_below, folder=folder.path))
-    missing = [one for one in below if os.fsencode(one.path) in paths and one.path not in known]
-    usual = folder.audience or folder.default_audience
-    gone, folders = {Path(one.path) for one in before.gone}, {one.parent for one in new}
-    others = [one for one in below if os.fsencode(one.path) not in paths]
-    others.sort(key=lambda one: ("template" not in str(one.path).lower(), one.path.parent not in folders))
+    previous: MissingFiles,
+) -> MissingFiles:
+    if not new_files:
+        return MissingFiles()
+    old_paths = set(renamed.values())
+    sources = env.store.read_blocking(partial(sources_below, folder=folder.path))
+    missing = [
+        source for source in sources if os.fsencode(source.path) in paths and source.path not in old_paths
+    ]
+    default_audience = folder.audience or folder.default_audience
+    gone, folders = {Path(file.path) for file in previous.gone_files}, {path.parent for path in new_files}
+    present_sources = [source for source in sources if os.fsencode(source.path) not in paths]
+    present_sources.sort(
+        key=lambda source: ("template" not in str(source.path).lower(), source.path.parent not in folders)
+    )
     return env.store.read_blocking(
         lambda db: (
-            _renamed_files(db, env.store.files, new, missing, others[:_MAX_COMPARED_TEXTS], gone, usual=usual)
+            _match_renamed_files(
+                db,
+                env.store.files,
+                new_files,
+                missing,
+                present_sources[:_MAX_COMPARED_TEXTS],
+                gone,
+                default_audience=default_audience,
+            )
             if missing
-            else Missing()
+            else MissingFiles()
         )
     )
 
 
-def _is_in_cloud(path: bytes, here: Collection[bytes]) -> bool:
+def _is_in_cloud(path: bytes, present: Collection[bytes]) -> bool:
     """Tell whether a placeholder of a cloud folder stands for a file."""
     folder, slash, name = path.rpartition(os.fsencode(os.sep))
-    return any(folder + slash + os.fsencode(other) in here for other in placeholders_of(os.fsdecode(name)))
+    return any(folder + slash + os.fsencode(other) in present for other in placeholders_of(os.fsdecode(name)))
 
 
-def _renamed_files(
+def _match_renamed_files(
     db: sqlite3.Connection,
     files: BlockFiles,
-    new: Sequence[Path],
+    new_files: Sequence[Path],
     missing: Collection[Source],
-    others: Sequence[Source],
+    present_sources: Sequence[Source],
     gone: Collection[Path],
     *,
-    usual: str,
-) -> Missing:
+    default_audience: str,
+) -> MissingFiles:
     """Find the earlier paths of new files among the `missing` ones; blocking.
 
     A file is the same if it has the same content, or all lines but the title. Less could be a template's
     share. A file that was `gone` before is left to the import, which knows it by its content alone.
-    No changed file continues an item with more readers than a new file gets (`usual`).
+    No changed file continues an item with more readers than a new file gets (`default_audience`).
     """
-    waiting = {one.path: one for one in missing}
-    found: dict[Path, Path] = {}
+    unmatched = {source.path: source for source in missing}
+    renamed: dict[Path, Path] = {}
     changed: dict[Path, ParsedContent] = {}
     doubted: set[Path] = set()
-    unread: dict[Path, OSError] = {}
-    for path in new:
+    unreadable: dict[Path, OSError] = {}
+    for path in new_files:
         try:
             parsed = capture_file(path)
-            source = find_source(db, snapshot_file(path, parsed, aliases_of(parsed)), set(found.values()))
+            source = find_source(db, snapshot_file(path, parsed, aliases_of(parsed)), set(renamed.values()))
         except (DomainError, OSError) as error:
             if cause := cause_of(error, path):
-                unread[path] = cause
+                unreadable[path] = cause
             continue
         if source is not None and source.path in gone:
-            if audience_of_source(db, source) != usual:
+            if audience_of_source(db, source) != default_audience:
                 doubted.add(path)
-        elif source is not None and source.path in waiting:
-            found[path] = source.path
-            del waiting[source.path]
+        elif source is not None and source.path in unmatched:
+            renamed[path] = source.path
+            del unmatched[source.path]
         elif parsed.text and len(changed) < _MAX_COMPARED_TEXTS:
             changed[path] = parsed
-    if not changed or len(waiting) > _MAX_COMPARED_TEXTS:
-        return Missing(renamed=found, doubted=frozenset(doubted), unread=unread)
-    before = {
+    if not changed or len(unmatched) > _MAX_COMPARED_TEXTS:
+        return MissingFiles(renamed=renamed, doubted=frozenset(doubted), unreadable=unreadable)
+    old_texts = {
         path: text
-        for path, one in waiting.items()
-        if not _is_wider(audience_of_source(db, one) or PRIVATE, usual)
-        and (text := _text_before(db, files, one))
+        for path, source in unmatched.items()
+        if not _is_wider(audience_of_source(db, source) or PRIVATE, default_audience)
+        and (text := _published_text(db, files, source))
     }
-    common = {line for one in others if before for line in _lines(_text_before(db, files, one))}
-    own = {path: _phrases(text, common) for path, text in before.items()}
-    # A note with only the lines of `others`, or only headings and labels, is an empty template.
-    lines = {path: _body(text) for path, text in before.items() if own[path] and path not in gone}
-    guarded = {
-        path: own[path] or (set() if path in gone else _phrases(text))
-        for path, text in before.items()
-        if audience_of_source(db, waiting[path]) != usual
+    common_lines = {
+        line
+        for source in present_sources
+        if old_texts
+        for line in _nonblank_lines(_published_text(db, files, source))
+    }
+    own_phrases = {path: _collect_phrases(text, common_lines) for path, text in old_texts.items()}
+    # A note with only the lines of `present_sources`, or only headings and labels, is an empty template.
+    body_lines = {
+        path: _body_lines(text) for path, text in old_texts.items() if own_phrases[path] and path not in gone
+    }
+    guarded_phrases = {
+        path: own_phrases[path] or (set() if path in gone else _collect_phrases(text))
+        for path, text in old_texts.items()
+        if audience_of_source(db, unmatched[path]) != default_audience
     }
     for path, parsed in changed.items():
-        now = set(_lines(parsed.text or ""))
-        kept = [earlier for earlier in lines if lines[earlier] <= now]
-        best = max(kept, key=lambda earlier: len(lines[earlier]), default=None)
-        if guarded and best not in guarded and _is_like_any(_phrases(parsed.text or ""), guarded.values()):
+        new_lines = set(_nonblank_lines(parsed.text or ""))
+        candidates = [old_path for old_path in body_lines if body_lines[old_path] <= new_lines]
+        best = max(candidates, key=lambda old_path: len(body_lines[old_path]), default=None)
+        if (
+            guarded_phrases
+            and best not in guarded_phrases
+            and _is_similar_to_any(_collect_phrases(parsed.text or ""), guarded_phrases.values())
+        ):
             doubted.add(path)
         elif best is not None:
-            found[path] = best
-            del lines[best]
-    return Missing(renamed=found, doubted=frozenset(doubted), unread=unread)
+            renamed[path] = best
+            del body_lines[best]
+    return MissingFiles(renamed=renamed, doubted=frozenset(doubted), unreadable=unreadable)
 
 
-def _is_like_any(now: set[str], notes: Iterable[set[str]]) -> bool:
-    return any(len(old & now) >= _MIN_SIMILARITY * max(min(len(old), len(now)), 1) for old in notes)
+def _is_similar_to_any(new_phrases: set[str], notes: Iterable[set[str]]) -> bool:
+    return any(
+        len(old_phrases & new_phrases) >= _MIN_SIMILARITY * max(min(len(old_phrases), len(new_phrases)), 1)
+        for old_phrases in notes
+    )
 
 
-def _is_wider(audience: str, usual: str) -> bool:
+def _is_wider(audience: str, default_audience: str) -> bool:
     # A note of a circle must be recognised: as a new file it would go to the folder's readers.
-    return widens_audience(usual, audience) and (usual == PRIVATE or audience in AUDIENCES)
+    return widens_audience(default_audience, audience) and (
+        default_audience == PRIVATE or audience in AUDIENCES
+    )
 
 
-def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
-    held = get_record(db, source.record)
-    parsed = None if held is None else parse_stored_text(db, files, held.record)
+def _published_text(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
+    stored = get_record(db, source.record)
+    parsed = None if stored is None else parse_stored_text(db, files, stored.record)
     return "" if parsed is None else (parsed.text or "").strip()
 
 
-def _lines(text: str) -> list[str]:
+def _nonblank_lines(text: str) -> list[str]:
     return [line for line in map(str.strip, text.splitlines()) if line]
 
 
-def _body(text: str) -> set[str]:
+def _body_lines(text: str) -> set[str]:
     """Collect a text's lines without its title, which often changes with the file's name."""
-    lines = _lines(text)
+    lines = _nonblank_lines(text)
     return set(lines[lines[0].startswith("# ") :])
 
 
-def _phrases(text: str, common: Container[str] | None = None) -> set[str]:
-    """Collect a text's phrases. With `common`, leave out those lines, and headings, labels and questions."""
-    own = [line for line in _lines(text) if common is None or not (line in common or _FRAME.fullmatch(line))]
+def _collect_phrases(text: str, common_lines: Container[str] | None = None) -> set[str]:
+    """Collect a text's phrases.
+
+    With `common_lines`, leave out those lines, and headings, labels and questions.
+    """
+    own_lines = [
+        line
+        for line in _nonblank_lines(text)
+        if common_lines is None or not (line in common_lines or _TEMPLATE_LINE.fullmatch(line))
+    ]
     # A line of two words has no phrase.
-    return {phrase for line in own for phrase in phrases(line) or phrases(line, 1)}
+    return {phrase for line in own_lines for phrase in phrases(line) or phrases(line, 1)}

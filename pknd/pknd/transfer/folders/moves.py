@@ -14,54 +14,63 @@ from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.moved_texts import find_moves
 
 
-class Moves:
+class MoveTracker:
     def __init__(self, files: BlockFiles) -> None:
-        self.found: dict[Path, Path] = {}
+        self.old_paths: dict[Path, Path] = {}
         """The earlier path of each text whose old or new path is taken."""
         self._files = files
         self._renamed: dict[Path, Path] = {}
-        self._contents: dict[str, tuple[bytes, bytes]] = {}
+        self._digests: dict[str, tuple[bytes, bytes]] = {}
         """The stamp and the content's digest of each changed file."""
 
     def update(
         self, db: sqlite3.Connection, stamps: Mapping[str, bytes], renamed: Mapping[Path, Path]
     ) -> None:
         """Take in a scan: the `stamps` of its changed files, and those whose old path is empty. Blocking."""
-        earlier = {**self._renamed, **self.found}
+        previous_moves = {**self._renamed, **self.old_paths}
         self._renamed = dict(renamed)
         if not any(source_at(db, Path(path)) for path in stamps):
-            self.found = {}
-            self._contents = {}
+            self.old_paths = {}
+            self._digests = {}
             return
-        self._contents = {path: self._content(path, stamp) for path, stamp in stamps.items()}
-        contents = {Path(path): content for path, (_, content) in self._contents.items()}
-        self.found = find_moves(db, self._files, contents)
-        taken = set(self.found.values())
+        self._digests = {path: self._stamp_and_digest(path, stamp) for path, stamp in stamps.items()}
+        digests = {Path(path): content for path, (_, content) in self._digests.items()}
+        self.old_paths = find_moves(db, self._files, digests)
+        used_old_paths = set(self.old_paths.values())
         # A moved file that is edited before it has rested is still the same.
-        for path, old in earlier.items():
-            if path in self.found or old in taken or path not in contents or old not in contents:
+        for path, old_path in previous_moves.items():
+            if (
+                path in self.old_paths
+                or old_path in used_old_paths
+                or path not in digests
+                or old_path not in digests
+            ):
                 continue
-            source = source_at(db, old)
-            if source is not None and source.file.content != contents[old] and source_at(db, path) is None:
-                self.found[path] = old
-                taken.add(old)
+            source = source_at(db, old_path)
+            if (
+                source is not None
+                and source.file.content != digests[old_path]
+                and source_at(db, path) is None
+            ):
+                self.old_paths[path] = old_path
+                used_old_paths.add(old_path)
 
-    def tied_to(self, absent: Iterable[str]) -> set[str]:
-        """Find the files that must wait for `absent` ones, because items move between them."""
-        others: dict[str, list[str]] = {}
-        for path, old in self.found.items():
-            others.setdefault(str(path), []).append(str(old))
-            others.setdefault(str(old), []).append(str(path))
-        tied: set[str] = set()
-        waiting = list(absent) if others else []
-        while waiting:
-            new = set(others.get(waiting.pop(), ())) - tied
-            tied |= new
-            waiting += new
-        return tied
+    def find_dependent_files(self, delayed: Iterable[str]) -> set[str]:
+        """Find the files that must wait for `delayed` ones, because items move between them."""
+        neighbours: dict[str, list[str]] = {}
+        for path, old_path in self.old_paths.items():
+            neighbours.setdefault(str(path), []).append(str(old_path))
+            neighbours.setdefault(str(old_path), []).append(str(path))
+        dependent: set[str] = set()
+        stack = list(delayed) if neighbours else []
+        while stack:
+            new = set(neighbours.get(stack.pop(), ())) - dependent
+            dependent |= new
+            stack += new
+        return dependent
 
-    def _content(self, path: str, stamp: bytes) -> tuple[bytes, bytes]:
-        if (known := self._contents.get(path)) is not None and known[0] == stamp:
+    def _stamp_and_digest(self, path: str, stamp: bytes) -> tuple[bytes, bytes]:
+        if (known := self._digests.get(path)) is not None and known[0] == stamp:
             return known
         try:
             return stamp, snapshot_file(Path(path), capture_file(Path(path))).content or b""

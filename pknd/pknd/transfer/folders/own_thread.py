@@ -13,19 +13,19 @@ from pkn_system import system
 T = TypeVar("T")
 
 
-async def in_own_thread(work: Callable[[], T]) -> T:
+async def run_in_own_thread(work: Callable[[], T]) -> T:
     """Run `work` in a thread of its own. If the call hangs, no other work waits for it, nor does the end of
     the daemon."""
     loop = asyncio.get_running_loop()
-    done: asyncio.Future[T] = loop.create_future()
+    future: asyncio.Future[T] = loop.create_future()
 
-    def tell(result: T | None, error: BaseException | None) -> None:
-        if done.done():
+    def set_outcome(result: T | None, error: BaseException | None) -> None:
+        if future.done():
             return
         if error is not None:
-            done.set_exception(error)
+            future.set_exception(error)
         else:
-            done.set_result(result)  # type: ignore[arg-type]
+            future.set_result(result)  # type: ignore[arg-type]
 
     def run() -> None:
         system.lower_thread_priority()
@@ -35,7 +35,7 @@ async def in_own_thread(work: Callable[[], T]) -> T:
         except BaseException as raised:
             error = raised
         with suppress(RuntimeError):  # the loop is closed
-            loop.call_soon_threadsafe(tell, result, error)
+            loop.call_soon_threadsafe(set_outcome, result, error)
 
     threading.Thread(target=run, name="followed folder", daemon=True).start()
-    return await done
+    return await future

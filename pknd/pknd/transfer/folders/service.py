@@ -43,63 +43,72 @@ from pknd.storage.store.sources.folders import (
     unfollow_folder,
 )
 from pknd.storage.store.sources.source_files import audience_of_source, source_at, source_paths_below
-from pknd.transfer.folders.follower import Follower, held_files
-from pknd.transfer.folders.own_thread import in_own_thread
-from pknd.transfer.folders.scan import scan
+from pknd.transfer.folders.follower import FolderFollower, files_with_erased_words
+from pknd.transfer.folders.own_thread import run_in_own_thread
+from pknd.transfer.folders.scan import scan_folder
 from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files
+from pknd.transfer.importing.folder_planning import needs_folder_name_consent
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.left_behind import note_told, still_shared, tell_too_wide, with_too_wide
-from pknd.transfer.importing.placing import is_unasked
+from pknd.transfer.importing.left_behind import (
+    find_still_shared,
+    mark_reported,
+    report_overshared_items,
+    with_overshared_items,
+)
 
 
-class Folders:
+class FollowedFolderService:
     """All followed folders. `run` follows them, and restarts a follower that fails."""
 
     def __init__(self, env: Environment, importer: Importer, config: ConfigFile) -> None:
         self._env = env
         self._importer = importer
         self._config = config
-        self._followers: dict[Path, Follower] = {}
+        self._followers: dict[Path, FolderFollower] = {}
         self._tasks: dict[Path, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
         """Follow all folders until cancelled."""
         for folder in await self._env.store.read(followed_folders):
-            self._begin(Follower(self._env, self._importer, folder))
-        changed, waiting = (
+            self._start_follower(FolderFollower(self._env, self._importer, folder))
+        people_changed, waiting = (
             self._env.store.changes.wakeup(Topic.PEOPLE),
             set(self._importer.people.stale_members),
         )
         try:
             while True:
-                await changed.wait()
+                await people_changed.wait()
                 # A section takes no files while it waits for a removal.
-                before, waiting = waiting, set(self._importer.people.stale_members)
-                for follower in self._followers.values() if before - waiting else ():
+                waiting_before, waiting = waiting, set(self._importer.people.stale_members)
+                for follower in self._followers.values() if waiting_before - waiting else ():
                     follower.retry_failed()
         finally:
             for path in list(self._tasks):
-                await self._end(path)
+                await self._stop_follower(path)
 
-    async def listed(self) -> FollowedFolders:
+    async def list_folders(self) -> FollowedFolders:
         """Describe the followed folders."""
-        return FollowedFolders(tuple([await self._described(one) for one in list(self._followers.values())]))
+        return FollowedFolders(
+            tuple([await self._describe_folder(follower) for follower in list(self._followers.values())])
+        )
 
     async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder and follow it from then on."""
-        folder = await self._wanted(request)
-        if refusal := await in_own_thread(partial(mailbox_refusal, folder.path)):
+        folder = await self._folder_from_request(request)
+        if refusal := await run_in_own_thread(partial(mailbox_refusal, folder.path)):
             raise refusal
-        found = await in_own_thread(partial(scan, self._env.store, folder, frozenset()))
-        if found is None:
+        scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, folder, frozenset()))
+        if scan_result is None:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
                 f"{shown(folder.path)} is not a folder that can be read",
                 "check the path",
             )
         summary = None
-        chosen = SelectedFiles([*found.changed.values(), *found.others], folder.default_audience)
-        asked = ImportRequest(
+        selection = SelectedFiles(
+            [*scan_result.changed.values(), *scan_result.skipped_files], folder.default_audience
+        )
+        import_request = ImportRequest(
             (str(folder.path),),
             folder.audience,
             widen=request.widen,
@@ -108,7 +117,7 @@ class Folders:
             folder_names=request.folder_names,
             continues=request.continues,
         )
-        async with aclosing(self._importer.run(asked, chosen)) as steps:
+        async with aclosing(self._importer.run(import_request, selection)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
                     summary = step
@@ -116,69 +125,77 @@ class Folders:
                     yield step
         if summary is None:
             raise RuntimeError("the import had no summary")
-        failed = {one.path for one in summary.failed}.union(held_files(summary))
+        failed = {file.path for file in summary.failed}.union(files_with_erased_words(summary))
         failed.update(file.path for file in summary.kept_back)
-        stamps = [found.stamps[path] for path, one in found.changed.items() if shown(one.path) not in failed]
+        stamps = [
+            scan_result.stamps[path]
+            for path, file in scan_result.changed.items()
+            if shown(file.path) not in failed
+        ]
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
-        await self._end(folder.path)
+        await self._stop_follower(folder.path)
         await self._env.store.pause.allow(f"folder {folder.path}")
-        follower = Follower(self._env, self._importer, folder)
-        await follower.note_kept(summary, found.stamps)
-        self._begin(follower)
-        yield await tell_too_wide(self._env.store, summary, asked.paths, self._importer.people)
+        follower = FolderFollower(self._env, self._importer, folder)
+        await follower.record_kept_back(summary, scan_result.stamps)
+        self._start_follower(follower)
+        yield await report_overshared_items(
+            self._env.store, summary, import_request.paths, self._importer.people
+        )
 
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish files that wait for the user's yes."""
-        return self._follower(request.path).share(frozenset(request.files))
+        return self._find_follower(request.path).share_kept_back(frozenset(request.files))
 
-    async def alerts(self) -> list[Alert]:
-        cure = (
+    async def list_alerts(self) -> list[Alert]:
+        remedy = (
             "check its permissions; "
             "on macOS allow Python in System Settings > Privacy & Security > Files & Folders"
         )
         alerts = [
-            Alert("folder-denied", f"pkn is not allowed to read the followed folder {shown(path)}", cure)
-            for path, one in self._followers.items()
-            if NoticeCode.FOLDER_DENIED.matches(one.note)
+            Alert("folder-denied", f"pkn is not allowed to read the followed folder {shown(path)}", remedy)
+            for path, follower in self._followers.items()
+            if NoticeCode.FOLDER_DENIED.matches(follower.state_note)
         ]
         listing = Notice("", NextStep(Step.LIST_FOLDERS))
         for path, follower in list(self._followers.items()):
-            if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.note):
+            if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.state_note):
                 text = f"the followed folder {shown(path)} is missing or empty, so no changes come from it"
                 step = Notice("bring it back, or stop following it", NextStep(Step.LIST_FOLDERS))
                 fault, hint = (step, "") if follower.is_moved else ("", step)
                 alerts.append(Alert("folder-away", text, fault, hint, follower.away_since))
-            if cause := next((file.cause for file in follower.others if file.cause), None):
+            if cause := next((file.cause for file in follower.skipped_files if file.cause), None):
                 text = f"a followed folder waits for {shown(cause.filename or path)}, which cannot be read"
                 alerts.append(Alert("folder-unread", text, listing))
-            if kept := await follower.kept_back():
+            if kept := await follower.list_kept_back():
                 more = f" and {len(kept) - 1} more" if len(kept) > 1 else ""
                 text = f"a followed folder keeps back {kept[0].path}{more} until you say yes"
                 alerts.append(Alert("folder-kept-back", text, listing))
             if conflicted := [
-                file.path for file in follower.failed if NoticeCode.MERGE_CONFLICT.matches(file.error)
+                file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
             ]:
                 text = f"a followed folder waits for the merge conflict in {conflicted[0]}"
                 alerts.append(Alert("folder-conflict", text, listing))
-            if await self._untold(follower):
+            if await self._find_unreported_items(follower):
                 text = f"some files in {shown(path)} are left out now, but were shared earlier"
                 alerts.append(Alert("folder-left-out", text, listing))
         return alerts
 
-    async def _untold(self, follower: Follower) -> list[LeftItem]:
-        paths, people = list(follower.corrected), self._importer.people
-        return await self._env.store.read(partial(still_shared, paths=paths, people=people, only_untold=True))
+    async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
+        paths, people = list(follower.newly_ignored), self._importer.people
+        return await self._env.store.read(
+            partial(find_still_shared, paths=paths, people=people, only_unreported=True)
+        )
 
-    async def to_review(self) -> list[ReviewEntry]:
+    async def list_for_review(self) -> list[ReviewEntry]:
         """Describe each folder with the files that it would publish now."""
         entries = []
-        for one in list(self._followers.values()):
-            path = shown(one.folder.path)
+        for follower in list(self._followers.values()):
+            path = shown(follower.folder.path)
             audience = audience_label(
-                self._importer.people, one.folder.audience or one.folder.default_audience
+                self._importer.people, follower.folder.audience or follower.folder.default_audience
             )
             try:
-                files = await one.planned()
+                files = await follower.plan_import()
                 note = "; it is away, so its files cannot be listed" if files is None else ""
                 if files:
                     note = "; look for files that you deleted in pkn since, which may be listed as new"
@@ -189,16 +206,16 @@ class Folders:
 
     async def unfollow(self, path: str) -> shapes.FollowedFolder:
         """Stop following a folder; its items stay."""
-        follower = self._follower(path)
-        known = follower.folder.path
-        was = await self._described(follower)
-        await self._env.store.write(partial(unfollow_folder, path=known))
-        await self._end(known)
-        return was
+        follower = self._find_follower(path)
+        folder_path = follower.folder.path
+        description = await self._describe_folder(follower)
+        await self._env.store.write(partial(unfollow_folder, path=folder_path))
+        await self._stop_follower(folder_path)
+        return description
 
-    async def _wanted(self, request: FollowRequest) -> FollowedFolder:
+    async def _folder_from_request(self, request: FollowRequest) -> FollowedFolder:
         """Read a request, and complete it by what is known of the folder."""
-        path = await in_own_thread(lambda: canonical_path(Path(request.path)))
+        path = await run_in_own_thread(lambda: canonical_path(Path(request.path)))
         for other in self._followers:
             if other != path and (path.is_relative_to(other) or other.is_relative_to(path)):
                 raise DomainError(
@@ -215,60 +232,66 @@ class Folders:
         if request.rest_s is not None and not 0 <= request.rest_s <= MAX_REST_S:
             raise DomainError(ErrorCode.BAD_REQUEST, f"a file can rest for 0 to {MAX_REST_S:.0f} seconds")
         default = self._config.config.default_audience
-        known = self._followers.get(path)
-        before = FollowedFolder(path, None, default, DEFAULT_REST_S) if known is None else known.folder
+        follower = self._followers.get(path)
+        current = FollowedFolder(path, None, default, DEFAULT_REST_S) if follower is None else follower.folder
         return replace(
-            before,
-            audience=before.audience
+            current,
+            audience=current.audience
             if request.audience is None
             else find_audience(self._importer.people, request.audience),
-            default_audience=before.default_audience
-            if widens_audience(before.default_audience, default)
+            default_audience=current.default_audience
+            if widens_audience(current.default_audience, default)
             else default,
-            quiet_seconds=before.quiet_seconds if request.rest_s is None else request.rest_s,
-            as_pages=before.as_pages if request.pages is None else request.pages,
-            is_mount=await in_own_thread(lambda: os.path.ismount(path)),
+            quiet_seconds=current.quiet_seconds if request.rest_s is None else request.rest_s,
+            as_pages=current.as_pages if request.pages is None else request.pages,
+            is_mount=await run_in_own_thread(lambda: os.path.ismount(path)),
         )
 
-    def _follower(self, path: str) -> Follower:
+    def _find_follower(self, path: str) -> FolderFollower:
         # A folder that is away has the spelling that it had.
-        known = next(
+        followed_path = next(
             (folder for folder in (canonical_path(Path(path)), Path(path)) if folder in self._followers), None
         )
-        if known is None:
+        if followed_path is None:
             raise DomainError(
                 ErrorCode.NO_SUCH_FOLDER, f"{shown(Path(path))} is not followed", NextStep(Step.LIST_FOLDERS)
             )
-        return self._followers[known]
+        return self._followers[followed_path]
 
-    def _begin(self, follower: Follower) -> None:
+    def _start_follower(self, follower: FolderFollower) -> None:
         folder = follower.folder
         self._followers[folder.path] = follower
         work = kept_up(f"folder {shown(folder.path)}", follower.run)
         self._tasks[folder.path] = asyncio.ensure_future(work)
 
-    async def _end(self, path: Path) -> None:
+    async def _stop_follower(self, path: Path) -> None:
         self._followers.pop(path, None)
         if (task := self._tasks.pop(path, None)) is not None:
             task.cancel()
             with suppress(asyncio.CancelledError):
                 await task
 
-    async def _described(self, one: Follower) -> shapes.FollowedFolder:
-        folder, ignored, people = one.folder, ignored_files(one.others), self._importer.people
-        nothing, gone = ImportSummary(0, 0, (), {}, ignored=ignored), one.missing.gone
-        if untold := await self._untold(one):
-            await self._env.store.write(partial(note_told, items=untold))
-            one.told += tuple(Path(left.path) for left in untold)
+    async def _describe_folder(self, follower: FolderFollower) -> shapes.FollowedFolder:
+        folder, ignored, people = (
+            follower.folder,
+            ignored_files(follower.skipped_files),
+            self._importer.people,
+        )
+        empty_summary, gone = ImportSummary(0, 0, (), {}, ignored=ignored), follower.missing.gone_files
+        if unreported := await self._find_unreported_items(follower):
+            await self._env.store.write(partial(mark_reported, items=unreported))
+            follower.reported_paths += tuple(Path(left.path) for left in unreported)
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
             # The trash changes no file, so the follower does not notice it.
             live = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
-            left = tuple(still_shared(db, one.told, people))
-            summary = with_too_wide(db, replace(nothing, gone=live, left=left), [str(folder.path)], people)
+            left = tuple(find_still_shared(db, follower.reported_paths, people))
+            summary = with_overshared_items(
+                db, replace(empty_summary, gone=live, left=left), [str(folder.path)], people
+            )
             return len(source_paths_below(db, folder.path)), summary
 
-        def is_done(db: sqlite3.Connection, note: FileNote) -> bool:
+        def is_resolved(db: sqlite3.Connection, note: FileNote) -> bool:
             """Tell whether the user has shared a file as advised, which changes no file either."""
             step = note.note.next_step if isinstance(note.note, Notice) else None
             if step is None or step.step not in (Step.SHARE_ITEM, Step.IMPORT_FOR):
@@ -277,22 +300,22 @@ class Folders:
             audience = None if source is None else audience_of_source(db, source)
             return audience is not None and audience_label(people, audience) == step.facts["audience"]
 
-        notes = [FileNote(path, note) for path, note in one.notes.items()]
-        files, summary = await self._env.store.read(read)
+        notes = [FileNote(path, note) for path, note in follower.file_notes.items()]
+        file_count, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
             shown(folder.path),
             audience_label(people, folder.audience or folder.default_audience),
             folder.quiet_seconds,
-            one.state,
-            one.note,
-            files,
-            one.waiting,
+            follower.state,
+            follower.state_note,
+            file_count,
+            follower.waiting_count,
             summary.gone,
             summary.left,
-            tuple(one.failed),
-            await self._env.store.read(lambda db: tuple(note for note in notes if not is_done(db, note))),
+            tuple(follower.failed_files),
+            await self._env.store.read(lambda db: tuple(note for note in notes if not is_resolved(db, note))),
             ignored,
-            unasked=await self._env.store.read(partial(is_unasked, folder=folder.path)),
+            unasked=await self._env.store.read(partial(needs_folder_name_consent, folder=folder.path)),
             pages=folder.as_pages,
-            kept_back=tuple(await one.kept_back()),
+            kept_back=tuple(await follower.list_kept_back()),
         )

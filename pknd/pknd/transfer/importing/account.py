@@ -17,43 +17,51 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import current_version
 from pknd.transfer.importing.scan import ImportScan
 
-_PICTURE = re.compile(r"\.(?:png|jpe?g|jfif|gif|webp|svg|avif|heic|bmp|tiff?)(?:[?#|\]]|$)", re.IGNORECASE)
-_NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
+_PICTURE_SUFFIX = re.compile(
+    r"\.(?:png|jpe?g|jfif|gif|webp|svg|avif|heic|bmp|tiff?)(?:[?#|\]]|$)", re.IGNORECASE
+)
+_NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
 """Addresses for other programs, places in the same text, and citations such as [[1]]."""
 
 
-def account_of(
+def build_import_report(
     db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> ImportAccount:
     """Count what the readers get of the files that are items now, or would be after a dry run."""
-    counts, pages = Counter[tuple[bool, bool]](), 0
-    titles = cache(lambda audience: TitleResolver(db, LinkOrigin(people.me, audience), include_friends=True))
+    link_counts, page_count = Counter[tuple[bool, bool]](), 0
+    titles_for = cache(
+        lambda audience: TitleResolver(db, LinkOrigin(people.me, audience), include_friends=True)
+    )
     for number, plan in plans.items():
-        one = scan.files[number]
-        if one.is_file:
+        scanned = scan.files[number]
+        if scanned.stays_file:
             continue
-        pages += 1
-        counts[True, False] += scan.converted.conversions.lost_pictures.get(scan.path(number), 0)
-        for href, target in one.targets:
-            if target is None and _NO_FILE.match(href):
+        page_count += 1
+        link_counts[True, False] += scan.converted.conversions.lost_pictures.get(scan.path(number), 0)
+        for href, target in scanned.targets:
+            if target is None and _NON_FILE_LINK.match(href):
                 continue
-            is_alive = target is not None
+            is_reachable = target is not None
             if target is None and href.startswith("[[") and not is_file_link(href):
-                is_alive = titles(plan.audience).find(href) is not None
+                is_reachable = titles_for(plan.audience).find(href) is not None
             if isinstance(target, int) and target in scan.files:
-                other = plans.get(target)
-                is_alive = other is not None and not widens_audience(other.audience, plan.audience, people)
+                target_plan = plans.get(target)
+                is_reachable = target_plan is not None and not widens_audience(
+                    target_plan.audience, plan.audience, people
+                )
             elif target is not None:
                 item = scan.items.get(target) if isinstance(target, int) else target
-                if item is not None and (held := current_version(db, item)) is not None:
-                    is_alive = not widens_audience(held.record.audience or PUBLIC, plan.audience, people)
-            counts[_PICTURE.search(href) is not None, is_alive] += 1
+                if item is not None and (version := current_version(db, item)) is not None:
+                    is_reachable = not widens_audience(
+                        version.record.audience or PUBLIC, plan.audience, people
+                    )
+            link_counts[_PICTURE_SUFFIX.search(href) is not None, is_reachable] += 1
     return ImportAccount(
-        pages,
-        counts[False, True],
-        counts[False, False],
-        counts[True, True],
-        counts[True, False],
+        page_count,
+        link_counts[False, True],
+        link_counts[False, False],
+        link_counts[True, True],
+        link_counts[True, False],
         scan.converted.all_omissions().listed(),
-        len(plans) - pages,
+        len(plans) - page_count,
     )

@@ -15,13 +15,13 @@ from pknd.base import log
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 
-CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
+MIN_CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
 """Text from which a first, second and third process saves more time than its start and its empty caches
 cost. With more of them the daemon is the limit."""
-PATIENCE_S = 60.0
+REPLY_TIMEOUT_S = 60.0
 """For a reply. The longest text takes some seconds."""
-_PART_ITEMS = 64
-_PART_CHARS = 256 * 1024
+_CHUNK_ITEMS = 64
+_CHUNK_CHARS = 256 * 1024
 
 
 class AnalysisPool:
@@ -30,51 +30,51 @@ class AnalysisPool:
     All methods block. `close` may be called while another thread still uses the pool.
     """
 
-    def __init__(self, *, cores: int | None = None, patience_s: float = PATIENCE_S) -> None:
+    def __init__(self, *, cores: int | None = None, timeout_s: float = REPLY_TIMEOUT_S) -> None:
         cores = cores or system.usable_cores()
-        self._most = 0 if cores == 1 else cores
-        self._patience_s = patience_s
+        self._max_workers = 0 if cores == 1 else cores
+        self._timeout_s = timeout_s
         self._workers: deque[_QueuedWorker] = deque()
         self._lock = threading.Lock()
 
-    def expect(self, chars: int) -> None:
+    def scale_for(self, chars: int) -> None:
         """Start as many processes as so much text is worth."""
-        wanted = sum(chars >= least for least in CHARS_FOR_PROCESS)
+        worker_count = sum(chars >= threshold for threshold in MIN_CHARS_FOR_PROCESS)
         with self._lock:
-            while len(self._workers) < min(wanted, self._most):
-                self._workers.append(_QueuedWorker(self._patience_s))
+            while len(self._workers) < min(worker_count, self._max_workers):
+                self._workers.append(_QueuedWorker(self._timeout_s))
 
-    def analyse(self, items: Sequence[AnalysisInput]) -> Iterator[TextAnalysis]:
+    def analyse(self, wordings: Sequence[AnalysisInput]) -> Iterator[TextAnalysis]:
         """Begin the analysis now. The iterator waits for the results, in order."""
-        asked = [(part, self._ask(part)) for part in _parts(items)]
-        return (one for part, reply in asked for one in _results(part, reply))
+        pending = [(chunk, self._submit_chunk(chunk)) for chunk in _split_into_chunks(wordings)]
+        return (analysed for chunk, reply in pending for analysed in _collect_results(chunk, reply))
 
     def close(self) -> None:
         with self._lock:
-            self._most = 0
+            self._max_workers = 0
             while self._workers:
                 self._workers.pop().close()
 
-    def _ask(self, part: list[AnalysisInput]) -> Future[bytes | None] | None:
+    def _submit_chunk(self, chunk: list[AnalysisInput]) -> Future[bytes | None] | None:
         with self._lock:
             self._workers.rotate()
-            return self._workers[0].ask(pickle.dumps(part)) if self._workers else None
+            return self._workers[0].submit(pickle.dumps(chunk)) if self._workers else None
 
 
 class _QueuedWorker:
     """A process, and the thread that exchanges messages with it."""
 
-    def __init__(self, patience_s: float) -> None:
+    def __init__(self, timeout_s: float) -> None:
         self._worker = Worker(
             "pknd.transfer.importing.analysis_process",
-            seconds=patience_s,
+            seconds=timeout_s,
             # Loading numpy would start threads that spin on each core.
             environment={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
         )
         self._worker.start()
         self._thread = ThreadPoolExecutor(1, "pkn-analysis")
 
-    def ask(self, request: bytes) -> Future[bytes | None]:
+    def submit(self, request: bytes) -> Future[bytes | None]:
         """Queue a request. Its reply is None if the process has ended or is silent."""
         return self._thread.submit(self._exchange, request)
 
@@ -92,19 +92,21 @@ class _QueuedWorker:
             return None
 
 
-def _parts(items: Sequence[AnalysisInput]) -> Iterator[list[AnalysisInput]]:
-    part: list[AnalysisInput] = []
+def _split_into_chunks(wordings: Sequence[AnalysisInput]) -> Iterator[list[AnalysisInput]]:
+    chunk: list[AnalysisInput] = []
     chars = 0
-    for item in items:
-        part.append(item)
-        chars += len(item.text or "")
-        if len(part) >= _PART_ITEMS or chars >= _PART_CHARS:
-            yield part
-            part, chars = [], 0
-    if part:
-        yield part
+    for wording in wordings:
+        chunk.append(wording)
+        chars += len(wording.text or "")
+        if len(chunk) >= _CHUNK_ITEMS or chars >= _CHUNK_CHARS:
+            yield chunk
+            chunk, chars = [], 0
+    if chunk:
+        yield chunk
 
 
-def _results(part: Sequence[AnalysisInput], asked: Future[bytes | None] | None) -> list[TextAnalysis]:
-    reply = None if asked is None else asked.result()
-    return analyse_items(part) if reply is None else pickle.loads(reply)  # noqa: S301 - from our own process
+def _collect_results(
+    chunk: Sequence[AnalysisInput], future: Future[bytes | None] | None
+) -> list[TextAnalysis]:
+    reply = None if future is None else future.result()
+    return analyse_items(chunk) if reply is None else pickle.loads(reply)  # noqa: S301 - from our own process

@@ -13,11 +13,11 @@ from pknd.base.worker import Pipes
 from pknd.library.publishing.analysis import analyse_items
 
 
-def _answer(request: bytes) -> bytes:
+def _handle_request(request: bytes) -> bytes:
     return pickle.dumps(analyse_items(pickle.loads(request)))  # noqa: S301 - from the daemon
 
 
 if __name__ == "__main__":
     # Analysis makes many containers, and no cycles.
     gc.set_threshold(100_000)
-    Pipes.to_daemon().serve(_answer)
+    Pipes.to_daemon().serve(_handle_request)

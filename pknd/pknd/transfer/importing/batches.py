@@ -34,11 +34,11 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.imports import add_imported_items, begin_import
 from pknd.transfer.importing.analysis_pool import AnalysisPool
-from pknd.transfer.importing.placing import Placing
-from pknd.transfer.importing.relinking import targets_of
-from pknd.transfer.importing.scan import ImportScan, failure
+from pknd.transfer.importing.folder_planning import FolderPlan
+from pknd.transfer.importing.relinking import link_targets
+from pknd.transfer.importing.scan import ImportScan, describe_failure
 
-BATCH = 256
+BATCH_FILES = 256
 """Files that are stored together: one transaction and one fsync."""
 BATCH_BYTES = 6 * 1024 * 1024
 _MAX_UNGROUPED_FILES = 3
@@ -46,7 +46,7 @@ _MAX_UNGROUPED_FILES = 3
 
 
 @dataclass(slots=True)
-class Written:
+class WriteProgress:
     """Progress of an import. `stored` are numbers of files whose version is on disk."""
 
     stored: set[int] = field(default_factory=set)
@@ -56,7 +56,7 @@ class Written:
 
 
 @dataclass(frozen=True, slots=True)
-class _Drafted:
+class _DraftedBatch:
     """Batch whose analysis has begun: by number the files, and their drafts with a notice for the user."""
 
     parsed: dict[int, ParsedContent]
@@ -65,7 +65,7 @@ class _Drafted:
 
 
 class BatchWriter:
-    """Writer of the planned files of one import. `traces`: as in `UnsignedVersion`."""
+    """Writer of the planned files of one import. `keep_metadata`: as in `UnsignedVersion`."""
 
     def __init__(
         self,
@@ -74,93 +74,95 @@ class BatchWriter:
         pool: AnalysisPool,
         scan: ImportScan,
         plans: Mapping[int, FilePlan],
-        placing: Placing,
+        folder_plan: FolderPlan,
         *,
-        traces: bool,
+        keep_metadata: bool,
     ) -> None:
         self._env = env
         self._publisher = publisher
         self._pool = pool
         self._scan = scan
         self._plans = plans
-        self._placing = placing
-        self._traces = traces
-        self._run: int | None = None
+        self._folder_plan = folder_plan
+        self._keep_metadata = keep_metadata
+        self._import_id: int | None = None
         self._handles: dict[int, bytes] = {}
-        self.done = Written()
-        for_teams = sum(name_in(one.audience) is not None for one in plans.values())
-        self.mark = env.random_bytes(MARK_BYTES) if for_teams > _MAX_UNGROUPED_FILES else None
+        self.progress = WriteProgress()
+        team_file_count = sum(name_in(plan.audience) is not None for plan in plans.values())
+        self.batch_id = env.random_bytes(MARK_BYTES) if team_file_count > _MAX_UNGROUPED_FILES else None
         """The field `batch`, which is the same in all new items that teams get from this import."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
         """Write all files. A full volume ends it; what is stored by then stays."""
-        plans, done = self._plans, self.done
+        plans, progress = self._plans, self.progress
         if not plans:
             return
-        batches = await asyncio.to_thread(self._batches)
-        writing: asyncio.Future[None] | None = None
+        batches = await asyncio.to_thread(self._split_into_batches)
+        store_task: asyncio.Future[None] | None = None
         try:
-            following = await asyncio.to_thread(self._draft, batches[0])
-            for at, batch in enumerate(batches, 1):
-                drafted = following
-                if at < len(batches):
-                    following = await asyncio.to_thread(self._draft, batches[at])
-                made = await asyncio.to_thread(self._sign, drafted)
-                if writing is not None:
-                    await writing
-                    yield Progress(len(done.stored), len(plans), shown(plans[batch[0]].file.path))
-                if self._run is None and any(one.draft.item is None for one in made.values()):
+            next_drafted = await asyncio.to_thread(self._draft_batch, batches[0])
+            for next_index, batch in enumerate(batches, 1):
+                drafted = next_drafted
+                if next_index < len(batches):
+                    next_drafted = await asyncio.to_thread(self._draft_batch, batches[next_index])
+                signed_drafts = await asyncio.to_thread(self._sign_batch, drafted)
+                if store_task is not None:
+                    await store_task
+                    yield Progress(len(progress.stored), len(plans), shown(plans[batch[0]].file.path))
+                if self._import_id is None and any(
+                    signed.draft.item is None for signed in signed_drafts.values()
+                ):
                     begin = partial(begin_import, began=self._env.now(), paths=roots)
-                    self._run = await self._env.store.write(begin)
-                writing = asyncio.ensure_future(self._store(made))
-            if writing is not None:
-                await writing
+                    self._import_id = await self._env.store.write(begin)
+                store_task = asyncio.ensure_future(self._store_batch(signed_drafts))
+            if store_task is not None:
+                await store_task
             yield Progress(len(plans), len(plans), "")
         except DomainError as error:
             if error.code != ErrorCode.NO_ROOM:
                 raise
-            if writing is not None:
-                await asyncio.gather(writing, return_exceptions=True)
+            if store_task is not None:
+                await asyncio.gather(store_task, return_exceptions=True)
             for number, plan in plans.items():
-                if number not in done.stored and number not in done.failed:
-                    done.failed[number] = failure(plan.file.path, _no_room(error))
-            done.is_volume_full = True
+                if number not in progress.stored and number not in progress.failed:
+                    progress.failed[number] = describe_failure(plan.file.path, _volume_full_error(error))
+            progress.is_volume_full = True
         finally:
-            if writing is not None:
+            if store_task is not None:
                 # What was handed over is finished, also when nobody listens any more.
-                await asyncio.gather(writing, return_exceptions=True)
+                await asyncio.gather(store_task, return_exceptions=True)
 
-    def _batches(self) -> list[list[int]]:
+    def _split_into_batches(self) -> list[list[int]]:
         files = self._scan.files
         batches: list[list[int]] = []
         size = BATCH_BYTES
         for number in signing_order({number: files[number].links for number in self._plans}):
-            if size >= BATCH_BYTES or len(batches[-1]) >= BATCH:
+            if size >= BATCH_BYTES or len(batches[-1]) >= BATCH_FILES:
                 batches.append([])
                 size = 0
             batches[-1].append(number)
             size += files[number].size
         return batches
 
-    def _draft(self, batch: Sequence[int]) -> _Drafted:
+    def _draft_batch(self, batch: Sequence[int]) -> _DraftedBatch:
         """Draft the next versions of some files, and begin their analysis; blocking."""
         scan, store, lang = self._scan, self._env.store, self._publisher.default_lang
         parsed = {}
         for number in batch:
             plan, path = self._plans[number], scan.path(number)
             try:
-                one = self._publisher.with_media_details(scan.parsed_content(number))
+                content = self._publisher.with_media_details(scan.parsed_content(number))
                 is_new_file = plan.source is None and plan.file.path == path
-                is_tagged = is_new_file and number not in self._placing.nameless
-                parsed[number] = scan.folders.filed(path, one) if is_tagged else one
+                is_tagged = is_new_file and number not in self._folder_plan.without_folder_names
+                parsed[number] = scan.vault_folders.with_folder_tag(path, content) if is_tagged else content
             except DomainError as error:
-                self.done.failed[number] = failure(path, error)
+                self.progress.failed[number] = describe_failure(path, error)
         drafts = store.read_blocking(
             lambda db: {
                 number: draft_file_version(
-                    db, store.files, self._plans[number], one, self._publisher.people, default_lang=lang
+                    db, store.files, self._plans[number], content, self._publisher.people, default_lang=lang
                 )
-                for number, one in parsed.items()
+                for number, content in parsed.items()
             }
         )
         wordings = []
@@ -168,93 +170,109 @@ class BatchWriter:
             try:
                 wordings.append(analysis_input_of(draft.content, lang))
             except DomainError as error:
-                self.done.failed[number] = failure(scan.path(number), error)
+                self.progress.failed[number] = describe_failure(scan.path(number), error)
                 del drafts[number]
         analysed = self._pool.analyse(wordings)
-        return _Drafted(parsed, drafts, analysed)
+        return _DraftedBatch(parsed, drafts, analysed)
 
-    def _sign(self, batch: _Drafted) -> dict[int, SignedDraft]:
+    def _sign_batch(self, batch: _DraftedBatch) -> dict[int, SignedDraft]:
         """Sign a batch; blocking."""
-        scan, done = self._scan, self.done
-        made: dict[int, SignedDraft] = {}
-        for (number, (draft, note)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
+        scan, progress = self._scan, self.progress
+        signed_drafts: dict[int, SignedDraft] = {}
+        for (number, (draft, notice)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
-            targets = targets_of(scan, number, self._handle)
-            draft = with_source_hash(draft.with_fields(path=self._placing.paths.get(number)))
-            if self.mark and draft.item is None and name_in(draft.audience):
-                draft = replace(draft, batch=self.mark)
-            if targets or handle or self._traces:
-                draft = replace(draft, targets=targets, keep_metadata=self._traces).with_fields(handle=handle)
+            targets = link_targets(scan, number, self._link_handle_for)
+            draft = with_source_hash(draft.with_fields(path=self._folder_plan.paths.get(number)))
+            if self.batch_id and draft.item is None and name_in(draft.audience):
+                draft = replace(draft, batch=self.batch_id)
+            if targets or handle or self._keep_metadata:
+                draft = replace(draft, targets=targets, keep_metadata=self._keep_metadata).with_fields(
+                    handle=handle
+                )
             is_converted = scan.converted.conversions.is_page(scan.path(number))
             kind = draft.parsed.kind
             if (self._plans[number].as_page and kind is ItemKind.NOTE) or (
                 is_converted and kind is ItemKind.FILE
             ):
                 draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
-            if listed := scan.teams.listed.get(scan.path(number)):
-                draft = replace(draft, is_attached=listed.attached and draft.item is None)
+            if team_file := scan.team_files.by_path.get(scan.path(number)):
+                draft = replace(draft, is_attached=team_file.attached and draft.item is None)
             elif (
                 draft.item is None
                 and not is_converted
                 and (
-                    scan.files[number].readers.embedding_audiences
-                    or scan.sites.is_contents(scan.path(number))
+                    scan.files[number].rules.embedding_audiences
+                    or scan.sites.is_table_of_contents(scan.path(number))
                 )
             ):
                 draft = replace(draft, is_attached=True)
             try:
-                one = self._publisher.sign_analysed(draft, analysed)
+                signed = self._publisher.sign_analysed(draft, analysed)
             except DomainError as error:
-                done.failed[number] = failure(path, error)
+                progress.failed[number] = describe_failure(path, error)
                 continue
             if number in scan.linked:
-                scan.items[number] = one.record.item_id
-            made[number] = one
+                scan.items[number] = signed.record.item_id
+            signed_drafts[number] = signed
             # The hidden parts of a document are found only now, and matter only if it is shared.
-            late = [one for one in draft.parsed.warnings if one not in scan.files[number].notes]
-            notes = (note, draft.parsed.missing_text, *(() if draft.audience == PRIVATE else late))
-            done.notes += [FileNote(shown(path), said) for said in notes if said]
-        self._publisher.check_room(list(made.values()))
-        return made
+            new_warnings = [
+                warning for warning in draft.parsed.warnings if warning not in scan.files[number].notices
+            ]
+            notices = (
+                notice,
+                draft.parsed.missing_text,
+                *(() if draft.audience == PRIVATE else new_warnings),
+            )
+            progress.notes += [FileNote(shown(path), message) for message in notices if message]
+        self._publisher.check_room(list(signed_drafts.values()))
+        return signed_drafts
 
-    def _handle(self, number: int) -> bytes:
+    def _link_handle_for(self, number: int) -> bytes:
         """Name a file that is no item yet."""
         if number not in self._plans:
             return NOWHERE
         return self._handles.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
 
-    async def _store(self, made: dict[int, SignedDraft]) -> None:
+    async def _store_batch(self, signed_drafts: dict[int, SignedDraft]) -> None:
         """Store a batch, and note its new items as those of this import."""
-        if not made:
+        if not signed_drafts:
             return
 
-        def refused(version: SignedDraft, error: DomainError) -> None:
-            number = next(number for number, one in made.items() if one is version)
-            self.done.failed[number] = failure(self._plans[number].file.path, error)
-            if made.pop(number).draft.item is None:
+        def on_refused(version: SignedDraft, error: DomainError) -> None:
+            number = next(number for number, signed in signed_drafts.items() if signed is version)
+            self.progress.failed[number] = describe_failure(self._plans[number].file.path, error)
+            if signed_drafts.pop(number).draft.item is None:
                 self._scan.items.pop(number, None)
 
         def in_transaction(db: sqlite3.Connection) -> None:
-            if self._run is not None:
+            if self._import_id is not None:
                 add_imported_items(
-                    db, self._run, [one.record.id for one in made.values() if one.draft.item is None]
+                    db,
+                    self._import_id,
+                    [signed.record.id for signed in signed_drafts.values() if signed.draft.item is None],
                 )
 
-        await self._publisher.commit(list(made.values()), in_transaction=in_transaction, on_refused=refused)
-        self.done.stored.update(made)
-        if later := {number: one.record for number, one in made.items() if one.draft.item is not None}:
+        await self._publisher.commit(
+            list(signed_drafts.values()), in_transaction=in_transaction, on_refused=on_refused
+        )
+        self.progress.stored.update(signed_drafts)
+        if updates := {
+            number: signed.record for number, signed in signed_drafts.items() if signed.draft.item is not None
+        }:
             forked = await self._env.store.read(
                 lambda db: [
-                    number for number, one in later.items() if len(state_of(db, one.item_id).heads) > 1
+                    number
+                    for number, record in updates.items()
+                    if len(state_of(db, record.item_id).heads) > 1
                 ]
             )
             for number in forked:
-                if said := await merge_with_edits(self._env, self._publisher, later[number].id):
-                    self.done.notes.append(FileNote(shown(self._plans[number].file.path), said))
+                if message := await merge_with_edits(self._env, self._publisher, updates[number].id):
+                    self.progress.notes.append(FileNote(shown(self._plans[number].file.path), message))
 
 
-def _no_room(error: DomainError) -> DomainError:
+def _volume_full_error(error: DomainError) -> DomainError:
     """Word the error for each file that was not imported."""
     return DomainError(error.code, "not imported, the volume is full", "free some space and import again")
 
@@ -265,31 +283,31 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     An item's id is the digest of its first version. Notes that link in a cycle must use handles instead,
     which earlier releases do not read. This order needs few of them.
     """
-    waiting = {
-        number: {to for to in targets if to in links and to != number}
+    pending_targets = {
+        number: {target for target in targets if target in links and target != number}
         for number, targets in links.items()
         if targets
     }
     linked_by: dict[object, list[int]] = {}
-    for number, targets in waiting.items():
+    for number, targets in pending_targets.items():
         for target in targets:
             linked_by.setdefault(target, []).append(number)
     # The first of a cycle is the one that most wait for.
-    wanted = sorted(
-        (number for number in waiting if number in linked_by), key=lambda n: (-len(linked_by[n]), n)
+    most_linked = sorted(
+        (number for number in pending_targets if number in linked_by), key=lambda n: (-len(linked_by[n]), n)
     )
-    ready = deque(number for number in links if not waiting.get(number))
+    ready = deque(number for number in links if not pending_targets.get(number))
     ordered: dict[int, None] = {}
-    first = iter(wanted)
+    cycle_breakers = iter(most_linked)
     while len(ordered) < len(links):
         if not ready:
-            ready.append(next(number for number in first if number not in ordered))
+            ready.append(next(number for number in cycle_breakers if number not in ordered))
         number = ready.popleft()
         if number in ordered:
             continue
         ordered[number] = None
-        for other in linked_by.get(number, ()):
-            waiting[other].discard(number)
-            if not waiting[other] and other not in ordered:
-                ready.append(other)
+        for dependant in linked_by.get(number, ()):
+            pending_targets[dependant].discard(number)
+            if not pending_targets[dependant] and dependant not in ordered:
+                ready.append(dependant)
     return list(ordered)

@@ -32,98 +32,139 @@ class OutlineEntry(NamedTuple):
     item: Cid | None = None
 
 
-class Spot(NamedTuple):
+class TreeLocation(NamedTuple):
     """The place of an item in a tree."""
 
     folder: str
-    is_front: bool
+    is_front_page: bool
 
 
 def read_chapters(text: str) -> Iterator[OutlineEntry]:
     """Read the headings, list entries and links of a `SUMMARY.md`."""
     is_first = True
-    shown = "".join(part.partition("-->")[2] for part in f"-->{text}".split("<!--"))
-    for line in shown.expandtabs(4).splitlines():
-        words = line[:_MAX_LINE_CHARS].strip()
-        depth, bullet = min(len(line) - len(line.lstrip()), _MAX_INDENT), _BULLET.match(words)
-        words = words[bullet.end() :] if bullet else words
-        if heading := _HEADING.match(words):
+    visible_text = "".join(part.partition("-->")[2] for part in f"-->{text}".split("<!--"))
+    for line in visible_text.expandtabs(4).splitlines():
+        content = line[:_MAX_LINE_CHARS].strip()
+        depth, bullet = min(len(line) - len(line.lstrip()), _MAX_INDENT), _BULLET.match(content)
+        content = content[bullet.end() :] if bullet else content
+        if heading := _HEADING.match(content):
             # The first heading is the title of the contents themselves.
             if not (is_first and heading[1] == "#"):
                 yield OutlineEntry(len(heading[1]) - _HEADING_LEVELS - 1, plain_label(heading[2]))
-        elif link := _LINK.match(words):
+        elif link := _LINK.match(content):
             yield OutlineEntry(depth, plain_label(link[1]), link[2] or link[3] or "")
         elif bullet:
-            yield OutlineEntry(depth, plain_label(words))
+            yield OutlineEntry(depth, plain_label(content))
         else:
             continue
         is_first = False
 
 
-def orders(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[str, list[EntryKey]]:
+def order_by_folder(
+    chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation]
+) -> dict[str, list[EntryKey]]:
     """List the items and subfolders of each folder in the order of their first mention."""
-    found: dict[str, dict[EntryKey, None]] = {}
-    for one in chapters:
-        if one.item is not None and (spot := spots.get(one.item)):
-            way = trail(spot.folder)
-            children: list[EntryKey] = [*way[1:], *(() if spot.is_front else (one.item,))]
-            for parent, child in zip(way, children, strict=False):
-                found.setdefault(parent, {})[child] = None
-    return {parent: list(children) for parent, children in found.items()}
+    children_by_folder: dict[str, dict[EntryKey, None]] = {}
+    for chapter in chapters:
+        if chapter.item is not None and (location := locations.get(chapter.item)):
+            folder_trail = trail(location.folder)
+            children: list[EntryKey] = [
+                *folder_trail[1:],
+                *(() if location.is_front_page else (chapter.item,)),
+            ]
+            for parent, child in zip(folder_trail, children, strict=False):
+                children_by_folder.setdefault(parent, {})[child] = None
+    return {parent: list(children) for parent, children in children_by_folder.items()}
 
 
-def titles(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[str, str]:
+def folder_titles(chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation]) -> dict[str, str]:
     """Title folders by the outermost line that contains just their pages, else by their front page's line."""
-    own = [None if one.item is None else spots.get(one.item) for one in chapters]
-    totals = Counter(path for spot in own if spot for path in trail(spot.folder))
-    found: dict[str, str] = {}
-    for at, (one, spot) in enumerate(zip(chapters, own, strict=True)):
-        end = next((to for to in range(at + 1, len(own)) if chapters[to].depth <= one.depth), len(own))
-        inner = [other.folder for other in own[at + 1 : end] if other]
-        counts = Counter(path for folder in inner for path in trail(folder))
-        whole = [path for path, count in counts.items() if count == len(inner) == totals[path]]
-        if spot and spot.is_front:
+    chapter_locations = [
+        None if chapter.item is None else locations.get(chapter.item) for chapter in chapters
+    ]
+    totals = Counter(path for location in chapter_locations if location for path in trail(location.folder))
+    title_by_folder: dict[str, str] = {}
+    for index, (chapter, location) in enumerate(zip(chapters, chapter_locations, strict=True)):
+        end = next(
+            (
+                other_index
+                for other_index in range(index + 1, len(chapter_locations))
+                if chapters[other_index].depth <= chapter.depth
+            ),
+            len(chapter_locations),
+        )
+        inner_folders = [other.folder for other in chapter_locations[index + 1 : end] if other]
+        counts = Counter(path for folder in inner_folders for path in trail(folder))
+        covered_folders = [
+            path for path, count in counts.items() if count == len(inner_folders) == totals[path]
+        ]
+        if location and location.is_front_page:
             # "Home" tells the page's role, and nothing about its folder.
-            found.setdefault(spot.folder, "" if one.label.casefold() in FRONT_PAGE_NAMES else one.label)
-        elif free := [path for path in whole if path != TOP and path not in found]:
-            found[free[0]] = one.label
-    return {path: label for path, label in found.items() if path != TOP and label}
+            title_by_folder.setdefault(
+                location.folder, "" if chapter.label.casefold() in FRONT_PAGE_NAMES else chapter.label
+            )
+        elif untitled := [path for path in covered_folders if path != TOP and path not in title_by_folder]:
+            title_by_folder[untitled[0]] = chapter.label
+    return {path: label for path, label in title_by_folder.items() if path != TOP and label}
 
 
-def section_folders(
-    chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot], new: Container[Cid]
+def choose_section_folders(
+    chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation], new_items: Container[Cid]
 ) -> dict[Cid, str]:
-    """Choose folders for the `new` pages of a wiki whose files lie in one folder, by the lines above them.
+    """Choose folders for the `new_items` pages of a wiki whose files lie in one folder, by the lines above
+    them.
 
     A section that has pages already keeps their folder, wherever people have put it.
     """
-    own = [None if one.item is None else spots.get(one.item) for one in chapters]
-    listed = sum(spot is not None and not spot.is_front for spot in own)
-    found: dict[Cid, str] = {}
-    above: list[tuple[int, str]] = []  # The end of each open section, and its folder.
-    top = next(
-        (spot.folder for one, spot in zip(chapters, own, strict=True) if spot and one.item in new), TOP
+    chapter_locations = [
+        None if chapter.item is None else locations.get(chapter.item) for chapter in chapters
+    ]
+    page_count = sum(location is not None and not location.is_front_page for location in chapter_locations)
+    folder_by_item: dict[Cid, str] = {}
+    open_sections: list[tuple[int, str]] = []  # The end of each open section, and its folder.
+    root_folder = next(
+        (
+            location.folder
+            for chapter, location in zip(chapters, chapter_locations, strict=True)
+            if location and chapter.item in new_items
+        ),
+        TOP,
     )
-    for at, (one, spot) in enumerate(zip(chapters, own, strict=True)):
-        above = [section for section in above if section[0] > at]
-        end = next((to for to in range(at + 1, len(own)) if chapters[to].depth <= one.depth), len(own))
-        inner = [
-            (chapters[to].item, page) for to in range(at, end) if (page := own[to]) and not page.is_front
+    for index, (chapter, location) in enumerate(zip(chapters, chapter_locations, strict=True)):
+        open_sections = [section for section in open_sections if section[0] > index]
+        end = next(
+            (
+                other_index
+                for other_index in range(index + 1, len(chapter_locations))
+                if chapters[other_index].depth <= chapter.depth
+            ),
+            len(chapter_locations),
+        )
+        section_pages = [
+            (chapters[other_index].item, page)
+            for other_index in range(index, end)
+            if (page := chapter_locations[other_index]) and not page.is_front_page
         ]
-        if one.label and (2 if spot else 0) < len(inner) < listed:
-            earlier = [page.folder for item, page in inner if item not in new]
+        if chapter.label and (2 if location else 0) < len(section_pages) < page_count:
+            existing_folders = [page.folder for item, page in section_pages if item not in new_items]
             path = typed_path(
-                f"{above[-1][1] if above else top}/{UNFIT.sub('-', one.label.replace('/', '-'))}"
+                f"{open_sections[-1][1] if open_sections else root_folder}/{UNFIT.sub('-', chapter.label.replace('/', '-'))}"
             )
-            if earlier:
-                above.append((end, min(earlier, key=len)))
+            if existing_folders:
+                open_sections.append((end, min(existing_folders, key=len)))
             elif path_problem(path) is None:
-                above.append((end, path))
-        if above and spot and not spot.is_front and one.item is not None and one.item in new:
-            found[one.item] = above[-1][1]
-    return {item: path for item, path in found.items() if path != spots[item].folder}
+                open_sections.append((end, path))
+        if (
+            open_sections
+            and location
+            and not location.is_front_page
+            and chapter.item is not None
+            and chapter.item in new_items
+        ):
+            folder_by_item[chapter.item] = open_sections[-1][1]
+    return {item: path for item, path in folder_by_item.items() if path != locations[item].folder}
 
 
 def plain_label(label: str) -> str:
-    words = " ".join(unescape(_MARKUP.sub(r"\1", label)).split())
-    return words.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")
+    text = " ".join(unescape(_MARKUP.sub(r"\1", label)).split())
+    return text.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")

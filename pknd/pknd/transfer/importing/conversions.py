@@ -42,8 +42,8 @@ from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import is_converted
 from pknd.storage.environment import Environment
 
-_PLACES = EXPORTS_ROOT / "converted"
-_MACHINERY = OmissionKind(
+_ATTACHMENTS_ROOT = EXPORTS_ROOT / "converted"
+_WIKI_INTERNALS = OmissionKind(
     "old revision or internal file of DokuWiki",
     "old revisions and internal files of DokuWiki",
     "left out, because they may hold what its readers could not see",
@@ -69,45 +69,45 @@ _LOST_PICTURES = OmissionKind(
 
 
 @dataclass(slots=True)
-class Conversions:
+class PageConversions:
     """The converted files of one import. Without any, it reads files as they are."""
 
     lost_pictures: dict[Path, int] = field(default_factory=dict)
     """The number of pictures that each page cannot show."""
-    covers: dict[Path, str] = field(default_factory=dict)
+    shape_warnings: dict[Path, str] = field(default_factory=dict)
     """The warning for each page whose pictures may lack a covering shape."""
     _pages: dict[Path, ParsedContent | DomainError | OSError] = field(default_factory=dict)
-    _attached: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
+    _attachments: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
     """The converted file, and where the bytes lie, by the path that its page links to."""
     _documents: set[Path] = field(default_factory=set)
     _warnings: dict[Path, str] = field(default_factory=dict)
     _restricted: set[Path] = field(default_factory=set)
-    _folder: Path | None = None
+    _temp_folder: Path | None = None
 
     @contextmanager
-    def reading(self, path: Path) -> Iterator[None]:
+    def deferring_read_error(self, path: Path) -> Iterator[None]:
         """Keep a failed read for `capture`, so that the file does not come in unchecked or unconverted."""
         try:
             yield
         except OSError as error:
             self._pages[path] = error
 
-    def without_machinery(
-        self, files: Sequence[Path], named: Container[Path], omissions: Omissions
+    def without_wiki_internals(
+        self, files: Sequence[Path], named_paths: Container[Path], omissions: Omissions
     ) -> list[Path]:
         """Leave out a DokuWiki's attic and settings, and note what its access rules restrict. Blocking."""
-        wiki_of, access, kept = cache(data_folder), cache(Access), []
+        data_dir_of, access_rules, remaining = cache(data_folder), cache(Access), []
         for path in files:
-            with self.reading(path):
-                data = wiki_of(path.parent)
-                if data and is_machinery(path, data) and path not in named:
-                    omissions.add(_MACHINERY)
+            with self.deferring_read_error(path):
+                data_dir = data_dir_of(path.parent)
+                if data_dir and is_machinery(path, data_dir) and path not in named_paths:
+                    omissions.add(_WIKI_INTERNALS)
                     continue
-                if data and access(data).is_restricted(path):
+                if data_dir and access_rules(data_dir).is_restricted(path):
                     self._restricted.add(path)
                     omissions.add(_RESTRICTED, file_name(path))
-            kept.append(path)
-        return kept
+            remaining.append(path)
+        return remaining
 
     async def convert(
         self,
@@ -116,55 +116,55 @@ class Conversions:
         files: Sequence[Path],
         omissions: Omissions,
         *,
-        asked: bool,
+        wants_pages: bool,
     ) -> AsyncGenerator[Progress, None]:
-        """Convert files if the user has `asked` for pages, and else those that became pages before."""
+        """Convert files if the user has `wants_pages` for pages, and else those that became pages before."""
 
-        def chosen(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
-            found = []
+        def select_files(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
+            selected = []
             for path in files:
-                with self.reading(path):
-                    was = is_converted(db, path)
-                    if (asked or was) and path not in self._pages and (how := syntax_of(path)):
-                        found.append((path, how, was))
-            return found
+                with self.deferring_read_error(path):
+                    was_page = is_converted(db, path)
+                    if (wants_pages or was_page) and path not in self._pages and (syntax := syntax_of(path)):
+                        selected.append((path, syntax, was_page))
+            return selected
 
-        converter, work = PageConverter(media), await env.store.read(chosen)
-        if work:
+        converter, jobs = PageConverter(media), await env.store.read(select_files)
+        if jobs:
             name = f"import-{env.random_bytes(8).hex()}"
-            self._folder = await asyncio.to_thread(env.store.files.make_temporary_folder, name)
-        for done, (path, syntax, was_page) in enumerate(work, 1):
-            step = partial(self._convert, converter, path, syntax, omissions, was_page=was_page)
+            self._temp_folder = await asyncio.to_thread(env.store.files.make_temporary_folder, name)
+        for done, (path, syntax, was_page) in enumerate(jobs, 1):
+            step = partial(self._convert_file, converter, path, syntax, omissions, was_page=was_page)
             # The thread writes into the folder until it ends.
             await over(future := asyncio.ensure_future(asyncio.to_thread(step)))
             future.result()
-            yield Progress(done, len(work), shown(path))
+            yield Progress(done, len(jobs), shown(path))
 
-    def _convert(
+    def _convert_file(
         self, converter: PageConverter, path: Path, syntax: str, omissions: Omissions, *, was_page: bool
     ) -> None:
         try:
-            read = with_archive_private(capture_file(path), path)
-            if is_kept_private(read):
+            original = with_archive_private(capture_file(path), path)
+            if is_kept_private(original):
                 return
-            page = converter.page(path, syntax, read)
-            self._attach(path, page)
+            page = converter.page(path, syntax, original)
+            self._add_attachments(path, page)
         except (DomainError, OSError) as error:
             if was_page or isinstance(error, OSError) or error.code == UNREADABLE:
                 # Its source must not take the place of the page.
                 self._pages[path] = error
             elif isinstance(error, NoPandoc):
                 outcome = f"imported as source text, because {error.needed} is not installed"
-                cure = "install it from https://pandoc.org, and import again"
+                advice = "install it from https://pandoc.org, and import again"
                 omissions.add(
-                    OmissionKind("file of wiki markup", "files of wiki markup", outcome, cure), path.name
+                    OmissionKind("file of wiki markup", "files of wiki markup", outcome, advice), path.name
                 )
             else:
                 self._warnings[path] = "it" + error.message.removeprefix(shown(path))
             return
         self._pages[path] = page.parsed
         for warning in cover_warnings(page.losses.covered):
-            self.covers[path] = warning
+            self.shape_warnings[path] = warning
         self.lost_pictures[path] = page.losses.pictures
         omissions.add(_LOST_PICTURES, file_name(path), page.losses.pictures)
         if page.losses.words:
@@ -173,30 +173,30 @@ class Conversions:
         for name in page.losses.unconverted:
             omissions.add(_TEMPLATES, name)
 
-    def _attach(self, path: Path, page: ConvertedPage) -> None:
-        for name, data in page.pictures.items() if self._folder else ():
-            (stored := Path(self._folder or "", name)).write_bytes(data)
-            self._attached.setdefault(path.with_name(name), (path, stored))
+    def _add_attachments(self, path: Path, page: ConvertedPage) -> None:
+        for name, data in page.pictures.items() if self._temp_folder else ():
+            (stored_path := Path(self._temp_folder or "", name)).write_bytes(data)
+            self._attachments.setdefault(path.with_name(name), (path, stored_path))
         if page.original is not None:
-            self._attached[path.with_name(page.original)] = (path, path)
+            self._attachments[path.with_name(page.original)] = (path, path)
             self._documents.add(path)
 
     @property
-    def attached(self) -> KeysView[Path]:
+    def attachment_paths(self) -> KeysView[Path]:
         """The pictures and originals of the pages."""
-        return self._attached.keys()
+        return self._attachments.keys()
 
-    def place(self, path: Path) -> Path:
+    def stable_path(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
-        if path not in self._attached:
+        if path not in self._attachments:
             return path
-        file, stored = self._attached[path]
+        file, stored_path = self._attachments[path]
         # A changed original has another name in its page, and is the same item.
-        return _PLACES / key_of(str(file.parent)) / stored.name
+        return _ATTACHMENTS_ROOT / key_of(str(file.parent)) / stored_path.name
 
-    def on_disk(self, path: Path) -> Path:
+    def path_on_disk(self, path: Path) -> Path:
         """Return where a file's bytes are. Pictures and originals do not lie at their names."""
-        return self._attached[path][1] if path in self._attached else path
+        return self._attachments[path][1] if path in self._attachments else path
 
     def is_page(self, path: Path) -> bool:
         return path in self._pages
@@ -205,19 +205,19 @@ class Conversions:
         """Tell whether a page was a file that a note may have as its attachment."""
         return path in self._documents
 
-    def name_of(self, path: Path) -> str:
+    def item_name(self, path: Path) -> str:
         """Return the name of a file's item."""
-        if path in self._attached and (of := self._attached[path])[0] == of[1]:
-            return file_name(of[0])
+        if path in self._attachments and (attachment := self._attachments[path])[0] == attachment[1]:
+            return file_name(attachment[0])
         return page_name(path) if path in self._pages else file_name(path)
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a file, or what it has become. Blocking."""
         if isinstance(parsed := self._pages.get(path), Exception):
             raise parsed
-        if path in self._attached:
-            parsed = capture_file(self.on_disk(path))
-            parsed = replace(parsed, title=self.name_of(path), is_copied=parsed.path is not None)
+        if path in self._attachments:
+            parsed = capture_file(self.path_on_disk(path))
+            parsed = replace(parsed, title=self.item_name(path), is_copied=parsed.path is not None)
         parsed = parsed or capture_file(path)
         if path in self._warnings:
             parsed = replace(parsed, warnings=(*parsed.warnings, self._warnings[path]))
@@ -226,7 +226,7 @@ class Conversions:
             return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
         return parsed
 
-    def remove(self) -> None:
+    def remove_temp_files(self) -> None:
         """Delete the unpacked pictures. Blocking."""
-        if self._folder is not None:
-            shutil.rmtree(self._folder, ignore_errors=True)
+        if self._temp_folder is not None:
+            shutil.rmtree(self._temp_folder, ignore_errors=True)

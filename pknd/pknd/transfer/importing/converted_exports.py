@@ -44,197 +44,214 @@ from pknd.formats.capture.omissions import Omissions
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import may_convert
-from pknd.transfer.importing.conversions import Conversions
+from pknd.transfer.importing.conversions import PageConversions
 from pknd.transfer.importing.vault_folders import nested_tag, with_tag
 
-_NOTE = "text/markdown"
+_MARKDOWN_TYPE = "text/markdown"
 
-_Line = TypeVar("_Line", FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem, PlannedFile)
+_SummaryLine = TypeVar("_SummaryLine", FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem, PlannedFile)
 
 
 @value_class
-class Export:
+class ConvertedExport:
     """Export that is imported from `file`, and was written out."""
 
     file: Path
     format: Format
-    out: ConversionOutput
+    output: ConversionOutput
     is_unpacked: bool = False
 
     @property
-    def place(self) -> Path:
+    def stable_root(self) -> Path:
         return EXPORTS_ROOT / self.format.place
 
 
 @dataclass(slots=True)
 class ConvertedExports:
-    """All exports of one import; without any, files are read and known where they lie. `state` has the size
+    """All exports of one import; without any, files are read and known where they lie.
+
+    `cache_key` has the size
     and the time of each file that was named."""
 
-    exports: list[Export] = field(default_factory=list)
-    state: tuple[object, ...] = ()
+    exports: list[ConvertedExport] = field(default_factory=list)
+    cache_key: tuple[object, ...] = ()
     omissions: Omissions = field(default_factory=Omissions)
     """For the account of the whole import, also of one without exports."""
-    conversions: Conversions = field(default_factory=Conversions)
+    conversions: PageConversions = field(default_factory=PageConversions)
     export_folders: ExportFolders = field(default_factory=ExportFolders)
-    unread: dict[Path, OSError] = field(default_factory=dict)
+    unreadable_paths: dict[Path, OSError] = field(default_factory=dict)
     """Named files and folders that wait, because they may be exports."""
-    _parts: dict[Found, dict[Path, None]] = field(default_factory=dict)
+    _private_parts: dict[Found, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
-    _paths: dict[Path, str] = field(default_factory=dict)
+    _display_paths: dict[Path, str] = field(default_factory=dict)
 
     @property
     def folders(self) -> list[Path]:
-        return [one.out.folder for one in self.exports]
+        return [export.output.folder for export in self.exports]
 
     @property
-    def places(self) -> list[Path]:
-        return [one.place for one in self.exports]
+    def stable_roots(self) -> list[Path]:
+        return [export.stable_root for export in self.exports]
 
-    def request(self, request: ImportRequest) -> ImportRequest:
+    def redirect_request(self, request: ImportRequest) -> ImportRequest:
         """Ask for the folders in place of the exports."""
-        folders = {shown(one.file): str(one.out.folder) for one in self.exports}
-        paths = tuple(folders.get(path, path) for path in request.paths if Path(path) not in self.unread)
+        folders = {shown(export.file): str(export.output.folder) for export in self.exports}
+        paths = tuple(
+            folders.get(path, path) for path in request.paths if Path(path) not in self.unreadable_paths
+        )
         # A team's index lists its files, so none of them is clutter.
-        teams = (str(one.out.folder) for one in self.exports if one.out.team)
-        return replace(request, paths=paths, also=(*request.also, *teams))
+        team_folders = (str(export.output.folder) for export in self.exports if export.output.team)
+        return replace(request, paths=paths, also=(*request.also, *team_folders))
 
     def all_omissions(self) -> Omissions:
-        found = Omissions()
-        for one in self.exports:
-            found.update(one.out.omissions)
-        for export, files in self._parts.items():
-            found.add(
+        omissions = Omissions()
+        for converted in self.exports:
+            omissions.update(converted.output.omissions)
+        for export, files in self._private_parts.items():
+            omissions.add(
                 unpacked_omission(export),
-                PurePath(self._named(f"{shown(Path(export.folder))}/-")).parent.name,
+                PurePath(self._display_path(f"{shown(Path(export.folder))}/-")).parent.name,
                 len(files),
             )
-        found.update(self.omissions)
-        return found
+        omissions.update(self.omissions)
+        return omissions
 
-    def others(self, paths: Sequence[Path]) -> list[Path]:
+    def without_exports(self, paths: Sequence[Path]) -> list[Path]:
         """Select paths that are no exports."""
-        return [path for path in paths if self._within(path / "-") is None]
+        return [path for path in paths if self._locate_in_export(path / "-") is None]
 
-    def convertible(self, files: Sequence[Path]) -> list[Path]:
+    def convertible_files(self, files: Sequence[Path]) -> list[Path]:
         """Select the files that may become pages. Those in an export are its attachments, or wiki markup."""
-        found = []
+        convertible = []
         for path in filter(may_convert, files):
-            with self.conversions.reading(path):
-                is_text = path.suffix == ".mediawiki" if self._within(path) else not self._unread_around(path)
+            with self.conversions.deferring_read_error(path):
+                is_text = (
+                    path.suffix == ".mediawiki"
+                    if self._locate_in_export(path)
+                    else not self._unconverted_export_of(path)
+                )
                 # As a page, a file of bookmarks would no longer say which of them are private.
                 if is_text and not is_archive_or_export(path):
-                    found.append(path)
-        return found
+                    convertible.append(path)
+        return convertible
 
     def is_export(self, path: Path) -> bool:
         """Tell whether a file stays private as an archive, an export or a part of one. Blocking."""
-        return self._unread_around(path) is not None or is_archive_or_export(path)
+        return self._unconverted_export_of(path) is not None or is_archive_or_export(path)
 
     def needs_link(self, path: Path) -> bool:
         """Tell whether a file is an export's, and so only for the readers of pages that link it. Blocking."""
-        if (found := self._within(path)) is not None and not found[0].format.is_folder:
+        if (location := self._locate_in_export(path)) is not None and not location[0].format.is_folder:
             # A wiki's reader writes only the files that its pages list.
-            return not found[0].format.is_wiki and found[1] not in found[0].out.pages
+            return not location[0].format.is_wiki and location[1] not in location[0].output.pages
         export = self.export_folders.around(str(path))
         return bool(export and export.layout.pages and not re.fullmatch(export.layout.pages, path.name))
 
-    def place(self, path: Path) -> Path:
+    def stable_path(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
-        found = self._within(path)
-        if found is None:
-            place = self.conversions.place(path)
-            if place is not path:
-                self._paths[place] = shown(path.with_name(self.conversions.name_of(path)))
-            return place
-        one, within = found
-        place = one.place / (one.out.keys.get(within, within) + PurePath(within).suffix.lower())
-        self._paths[place] = f"{shown(one.file)}/{within}"
-        return place
+        location = self._locate_in_export(path)
+        if location is None:
+            stable_path = self.conversions.stable_path(path)
+            if stable_path is not path:
+                self._display_paths[stable_path] = shown(path.with_name(self.conversions.item_name(path)))
+            return stable_path
+        export, inner_path = location
+        stable_path = export.stable_root / (
+            export.output.keys.get(inner_path, inner_path) + PurePath(inner_path).suffix.lower()
+        )
+        self._display_paths[stable_path] = f"{shown(export.file)}/{inner_path}"
+        return stable_path
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
-        parsed, found = self.conversions.capture(path), self._within(path)
-        is_converted = found is not None and found[0].format.is_wiki
-        if not is_converted and (export := self._unread_around(path)) is not None:
-            parts = self._parts.setdefault(export, {})
+        parsed, location = self.conversions.capture(path), self._locate_in_export(path)
+        is_converted = location is not None and location[0].format.is_wiki
+        if not is_converted and (export := self._unconverted_export_of(path)) is not None:
+            parts = self._private_parts.setdefault(export, {})
             parts[path] = None
             parsed = part_of_export(parsed, export, is_told=next(iter(parts)) != path)
-        parsed = with_archive_private(parsed, self.conversions.on_disk(path))
-        if found is None:
+        parsed = with_archive_private(parsed, self.conversions.path_on_disk(path))
+        if location is None:
             return parsed
-        if reason := found[0].out.private.get(found[1]):
+        if reason := location[0].output.private.get(location[1]):
             parsed = replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
-        if found[1] in found[0].out.unread and parsed.audience is None:
+        if location[1] in location[0].output.unread and parsed.audience is None:
             parsed = kept_private(parsed, "a data file in an archive of notes")
         if parsed.path is not None:
             parsed = replace(parsed, is_copied=True)
-        if parsed.media_type != _NOTE or is_converted:
+        if parsed.media_type != _MARKDOWN_TYPE or is_converted:
             return parsed
         if parsed.kind is ItemKind.BOOKMARK and parsed.url is not None:
-            return _bookmark(parsed, parsed.url)
-        return _filed(parsed, found[1].split("/")[:-1])
+            return _as_bookmark(parsed, parsed.url)
+        return _with_folder_tag(parsed, location[1].split("/")[:-1])
 
-    def told(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
+    def with_display_paths(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
         """Name entries by the export that the user gave."""
-        if not (self.exports or self._paths):
+        if not (self.exports or self._display_paths):
             return step
         if isinstance(step, Progress):
-            return replace(step, what=self._named(step.what))
+            return replace(step, what=self._display_path(step.what))
         return replace(
             step,
             failed=(
-                *(problem for one in self.exports for problem in one.out.problems),
-                *self._all(step.failed),
+                *(problem for export in self.exports for problem in export.output.problems),
+                *self._rewrite_paths(step.failed),
             ),
-            skipped=self._all(step.skipped),
+            skipped=self._rewrite_paths(step.skipped),
             notes=(
-                *(FileNote(shown(one.file), remark) for one in self.exports for remark in one.out.remarks),
-                *self._all(step.notes),
+                *(
+                    FileNote(shown(export.file), remark)
+                    for export in self.exports
+                    for remark in export.output.remarks
+                ),
+                *self._rewrite_paths(step.notes),
             ),
-            left=self._all(step.left),
-            withheld=tuple(map(self._named, step.withheld)),
-            doubled=self._all(step.doubled),
-            continued=self._all(step.continued),
-            unconfirmed=self._all(step.unconfirmed),
-            cautions=self._all(step.cautions),
-            gone=self._all(step.gone),
-            files=self._all(step.files),
-            ignored=(*(file for one in self.exports for file in one.out.ignored), *self._all(step.ignored)),
+            left=self._rewrite_paths(step.left),
+            withheld=tuple(map(self._display_path, step.withheld)),
+            doubled=self._rewrite_paths(step.doubled),
+            continued=self._rewrite_paths(step.continued),
+            unconfirmed=self._rewrite_paths(step.unconfirmed),
+            cautions=self._rewrite_paths(step.cautions),
+            gone=self._rewrite_paths(step.gone),
+            files=self._rewrite_paths(step.files),
+            ignored=(
+                *(file for export in self.exports for file in export.output.ignored),
+                *self._rewrite_paths(step.ignored),
+            ),
             exports=tuple(
-                FoundExport(shown(one.file), one.format.name, one.format.entry, one.out.notes)
-                for one in self.exports
+                FoundExport(shown(export.file), export.format.name, export.format.entry, export.output.notes)
+                for export in self.exports
             ),
         )
 
-    def remove(self) -> None:
+    def remove_temp_folders(self) -> None:
         """Delete what was written out; blocking."""
         for folder in self.folders:
             shutil.rmtree(folder, ignore_errors=True)
 
-    def _unread_around(self, path: Path) -> Found | None:
+    def _unconverted_export_of(self, path: Path) -> Found | None:
         export = self.export_folders.around(str(path))
         return None if export is None or export.layout.pages else export
 
-    def _within(self, path: Path) -> tuple[Export, str] | None:
+    def _locate_in_export(self, path: Path) -> tuple[ConvertedExport, str] | None:
         text = str(path)
-        for one in self.exports:
-            folder = f"{one.out.folder}{os.sep}"
+        for export in self.exports:
+            folder = f"{export.output.folder}{os.sep}"
             if text.startswith(folder):
-                return one, text[len(folder) :].replace(os.sep, "/")
+                return export, text[len(folder) :].replace(os.sep, "/")
         return None
 
-    def _named(self, path: str) -> str:
-        if (known := self._paths.get(Path(path))) is not None:
-            return known
-        found = self._within(Path(path))
-        return path if found is None else f"{shown(found[0].file)}/{found[1]}"
+    def _display_path(self, path: str) -> str:
+        if (display_path := self._display_paths.get(Path(path))) is not None:
+            return display_path
+        location = self._locate_in_export(Path(path))
+        return path if location is None else f"{shown(location[0].file)}/{location[1]}"
 
-    def _all(self, lines: Sequence[_Line]) -> tuple[_Line, ...]:
-        return tuple(replace(line, path=self._named(line.path)) for line in lines)
+    def _rewrite_paths(self, lines: Sequence[_SummaryLine]) -> tuple[_SummaryLine, ...]:
+        return tuple(replace(line, path=self._display_path(line.path)) for line in lines)
 
 
-def _bookmark(parsed: ParsedContent, url: str) -> ParsedContent:
+def _as_bookmark(parsed: ParsedContent, url: str) -> ParsedContent:
     """Make a bookmark as `pkn publish URL` does, without the name of a file."""
     text = (parsed.text or "").strip("\n")
     return replace(
@@ -247,7 +264,7 @@ def _bookmark(parsed: ParsedContent, url: str) -> ParsedContent:
     )
 
 
-def _filed(parsed: ParsedContent, folders: Sequence[str]) -> ParsedContent:
+def _with_folder_tag(parsed: ParsedContent, folders: Sequence[str]) -> ParsedContent:
     tag = nested_tag(folders)
     if tag is None:
         return parsed

@@ -16,69 +16,81 @@ from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.sources.source_files import SourceFile, is_maybe_retracted, source_paths_below
 from pknd.transfer.importing.scan import ImportScan
 
-DOUBTED = "it may have been deleted or private before (this machine cannot tell)"
-_NEVER = 2**63 - 1
+DOUBTED_REASON = "it may have been deleted or private before (this machine cannot tell)"
+_END_OF_TIME = 2**63 - 1
 
 
-def find_doubted(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list[SourceFile]:
+def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list[SourceFile]:
     """Set `is_doubted` for files that would be shared as new items; blocking. Return lasting doubts."""
-    new = [
-        one
-        for one in scan.files.values()
-        if one.source is None
-        and not one.is_retracted
+    new_files = [
+        scanned
+        for scanned in scan.files.values()
+        if scanned.source is None
+        and not scanned.is_retracted
         and PRIVATE
-        not in (scan.asked or one.readers.stated_in_file or scan.default, one.readers.stated_in_file)
+        not in (
+            scan.requested_audience or scanned.rules.stated_in_file or scan.default_audience,
+            scanned.rules.stated_in_file,
+        )
     ]
-    if not new or ((rollback := last_rollback(db)) is None and not has_met_other_device(db)):
+    if not new_files or ((rollback := last_rollback(db)) is None and not has_met_other_device(db)):
         return []
-    loss = rollback if rollback is not None and _lost_decisions(db, rollback, me) else None
-    old_roots = _imported_before(db, scan, loss, me)
-    for one in new:
-        path = scan.path(one.number)
-        is_below = any(place.is_relative_to(root) for root in old_roots for place in (path, one.file.path))
-        is_old = is_below or (loss is not None and _is_older(path, loss.time))
-        one.is_doubted = is_old or is_maybe_retracted(db, one.file)
-    lasting = [one.file for one in new if one.is_doubted]
+    lossy_rollback = rollback if rollback is not None and _may_have_lost_decisions(db, rollback, me) else None
+    old_roots = _find_known_roots(db, scan, lossy_rollback, me)
+    for scanned in new_files:
+        path = scan.path(scanned.number)
+        is_in_old_root = any(
+            place.is_relative_to(root) for root in old_roots for place in (path, scanned.file.path)
+        )
+        is_old = is_in_old_root or (lossy_rollback is not None and _is_older(path, lossy_rollback.time))
+        scanned.is_doubted = is_old or is_maybe_retracted(db, scanned.file)
+    lasting = [scanned.file for scanned in new_files if scanned.is_doubted]
     # Until the review, lost retractions may be on their way from peers. A follower waits for it anyway.
-    if rollback is not None and not scan.keeps and not rollback.reviewed:
-        for one in new:
-            one.is_doubted = one.is_doubted or _is_older(scan.path(one.number), rollback.time)
+    if rollback is not None and not scan.keeps_audience and not rollback.reviewed:
+        for scanned in new_files:
+            scanned.is_doubted = scanned.is_doubted or _is_older(scan.path(scanned.number), rollback.time)
     return lasting
 
 
-def _lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:
+def _may_have_lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:
     """Tell whether a rollback may have lost the user's decision against sharing a file."""
     return rollback.cause == RECOVERY or _has_retracted(db, me, rollback.as_of, rollback.time)
 
 
-def _imported_before(
-    db: sqlite3.Connection, scan: ImportScan, loss: Rollback | None, me: AuthorId
+def _find_known_roots(
+    db: sqlite3.Connection, scan: ImportScan, lossy_rollback: Rollback | None, me: AuthorId
 ) -> list[Path]:
     """List the folders that a lost state or another machine may know. The time of a copy says nothing."""
-    returned = [] if scan.returned is None else scan.returned.matched_sources
-    if loss is not None:
-        versions = (get_record(db, source.record) for source in returned)
-        if any(held is not None and held.record.time <= loss.time for held in versions):
+    matched_sources = [] if scan.item_matcher is None else scan.item_matcher.matched_sources
+    if lossy_rollback is not None:
+        versions = (get_record(db, source.record) for source in matched_sources)
+        if any(version is not None and version.record.time <= lossy_rollback.time for version in versions):
             return list(scan.roots)
-    are_on_their_way = loss is not None and loss.cause == RECOVERY and not loss.reviewed
-    are_shared = has_met_other_device(db) and _has_retracted(db, me, 0, _NEVER)
+    may_items_arrive = (
+        lossy_rollback is not None and lossy_rollback.cause == RECOVERY and not lossy_rollback.reviewed
+    )
+    has_shared_retractions = has_met_other_device(db) and _has_retracted(db, me, 0, _END_OF_TIME)
 
     def is_first_import(root: Path) -> bool:
         # After a first import, a file without an item is one that this machine is the first to see.
-        known, met = len(source_paths_below(db, root)), sum(one.path.is_relative_to(root) for one in returned)
-        return (are_on_their_way and not known) or (are_shared and met > 0 and met >= known)
+        known_count, matched_count = (
+            len(source_paths_below(db, root)),
+            sum(source.path.is_relative_to(root) for source in matched_sources),
+        )
+        return (may_items_arrive and not known_count) or (
+            has_shared_retractions and matched_count > 0 and matched_count >= known_count
+        )
 
     return list(filter(is_first_import, scan.roots))
 
 
 def _has_retracted(db: sqlite3.Connection, me: AuthorId, after: int, until: int) -> bool:
-    found = db.execute(
+    rows = db.execute(
         "SELECT 1 FROM record WHERE kind = 'retraction' AND author = ? AND time BETWEEN ? AND ?"
         " AND item IS NOT NULL",
         (me, after, until),
     )
-    return found.fetchone() is not None
+    return rows.fetchone() is not None
 
 
 def _is_older(path: Path, time: int) -> bool:

@@ -26,13 +26,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import audience_of_source, sources_below
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import file_names_in
-from pknd.transfer.importing.converted_exports import ConvertedExports, Export
+from pknd.transfer.importing.converted_exports import ConvertedExport, ConvertedExports
 from pknd.transfer.importing.former_addresses import FormerAddresses
-from pknd.transfer.importing.known_entries import settle_keys
-from pknd.transfer.importing.same_archives import settle_archives
+from pknd.transfer.importing.known_entries import assign_note_keys
+from pknd.transfer.importing.same_archives import assign_archive_keys
 
 _STEP_SECONDS = 0.2
-KEPT_SECONDS = 600.0
+DRY_RUN_CACHE_SECONDS = 600.0
 """After a dry run its user reads the list, and mostly imports the same files."""
 _STILL_SHARED = OmissionKind(
     "file in the export's folder",
@@ -51,9 +51,9 @@ class ExportConverter:
     def __init__(self, env: Environment, check_room: Callable[[int], None]) -> None:
         self._env = env
         self._check_room = check_room
-        self._kept: ConvertedExports | None = None
+        self._cached: ConvertedExports | None = None
 
-    async def write_out(
+    async def convert_exports(
         self, paths: Sequence[Path], converted: ConvertedExports, request: ImportRequest
     ) -> AsyncGenerator[Progress, None]:
         """Write out those of some files and folders that are exports; others stay as they are.
@@ -61,54 +61,65 @@ class ExportConverter:
         Raises:
             DomainError: an export is damaged or hostile, or the volume has no room for it.
         """
-        converted.state = (
-            *await asyncio.to_thread(_state_of, paths),
+        converted.cache_key = (
+            *await asyncio.to_thread(_file_stamps, paths),
             request.audience,
             *request.former_addresses,
         )
-        is_settled, loop = False, asyncio.get_running_loop()
-        if self._kept is not None and self._kept.state == converted.state:
-            is_settled = True
-            converted.exports += self._kept.exports
-            self._kept = None
+        is_cached, loop = False, asyncio.get_running_loop()
+        if self._cached is not None and self._cached.cache_key == converted.cache_key:
+            is_cached = True
+            converted.exports += self._cached.exports
+            self._cached = None
             paths = ()
         addresses = await self._env.store.read(
             lambda db: FormerAddresses(db, request.former_addresses, request.audience)
         )
         for path in paths:
             try:
-                if path in converted.unread or (found := await asyncio.to_thread(recognise, path)) is None:
+                if (
+                    path in converted.unreadable_paths
+                    or (export_format := await asyncio.to_thread(recognise, path)) is None
+                ):
                     continue
                 unpacked = await asyncio.to_thread(unpacked_at, path)
             except OSError as error:
-                converted.unread[path] = error
+                converted.unreadable_paths[path] = error
                 continue
-            earlier = await self._env.store.read(partial(_imported_from, folder=path)) if unpacked else {}
-            if unpacked and unpacked.layout.pages and (earlier or await self._is_known(path, request)):
+            earlier_files = (
+                await self._env.store.read(partial(_files_imported_from, folder=path)) if unpacked else {}
+            )
+            if (
+                unpacked
+                and unpacked.layout.pages
+                and (earlier_files or await self._was_imported_as_files(path, request))
+            ):
                 # Its pages are known by their paths. Unfolding would import each a second time.
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.make_temporary_folder, name)
-            former = await asyncio.to_thread(addresses.of_export, found.place)
-            out = ConversionOutput(
+            former_addresses = await asyncio.to_thread(addresses.for_export, export_format.place)
+            output = ConversionOutput(
                 folder,
                 shown(path),
                 self._check_room,
-                former_addresses=former,
-                is_taken=partial(_is_taken, request),
+                former_addresses=former_addresses,
+                is_taken=partial(_is_forced_in, request),
             )
-            converted.exports.append(Export(path, found, out, unpacked is not None))
-            for file, audience in earlier.items():
+            converted.exports.append(ConvertedExport(path, export_format, output, unpacked is not None))
+            for file, audience in earlier_files.items():
                 if audience not in (None, PRIVATE):
-                    out.omissions.add(_STILL_SHARED, shown(file.relative_to(path)))
-            entries = found.convert(path, out)
+                    output.omissions.add(_STILL_SHARED, shown(file.relative_to(path)))
+            entries = export_format.convert(path, output)
             # The generator holds lxml's parsers and trees, which corrupt the heap if they change threads.
             thread = ThreadPoolExecutor(1, "pkn-export")
             try:
                 is_done = False
                 while not is_done:
-                    is_done = await loop.run_in_executor(thread, _some, entries, self._env.monotonic)
-                    yield Progress(out.notes, None, shown(path))
+                    is_done = await loop.run_in_executor(
+                        thread, _convert_one_step, entries, self._env.monotonic
+                    )
+                    yield Progress(output.notes, None, shown(path))
             except OSError as error:
                 if error.filename and Path(error.filename).is_relative_to(path):
                     raise unreadable(path, error) from error
@@ -121,11 +132,11 @@ class ExportConverter:
                 await over(closed)
         converted.export_folders = ExportFolders((*map(Path, request.paths), *converted.folders))
         if converted.exports:
-            await self._env.store.read(lambda db: settle_keys(db, converted.exports))
-            if not is_settled:
-                await self._env.store.read(lambda db: settle_archives(db, converted.exports))
+            await self._env.store.read(lambda db: assign_note_keys(db, converted.exports))
+            if not is_cached:
+                await self._env.store.read(lambda db: assign_archive_keys(db, converted.exports))
 
-    async def _is_known(self, folder: Path, request: ImportRequest) -> bool:
+    async def _was_imported_as_files(self, folder: Path, request: ImportRequest) -> bool:
         """Tell whether a copy of Notion's folder came as plain files, which keep the ids in their names."""
 
         def is_known(db: sqlite3.Connection) -> bool:
@@ -134,63 +145,71 @@ class ExportConverter:
 
         return await self._env.store.read(is_known)
 
-    async def close(self, converted: ConvertedExports, *, is_kept: bool) -> None:
+    async def clean_up(self, converted: ConvertedExports, *, should_cache: bool) -> None:
         """Delete what was written out, or keep it for the next import of the same files."""
         if not converted.exports:
             return
-        old = converted
+        obsolete = converted
         # A change within a folder would not be seen.
-        if is_kept and not converted.unread and not any(export.is_unpacked for export in converted.exports):
-            old, self._kept = self._kept or ConvertedExports(), converted
-            asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, converted)
+        if (
+            should_cache
+            and not converted.unreadable_paths
+            and not any(export.is_unpacked for export in converted.exports)
+        ):
+            obsolete, self._cached = self._cached or ConvertedExports(), converted
+            asyncio.get_running_loop().call_later(DRY_RUN_CACHE_SECONDS, self._expire_cache, converted)
         # Whoever asked for the import may be gone by now.
-        await over(asyncio.ensure_future(asyncio.to_thread(old.remove)))
+        await over(asyncio.ensure_future(asyncio.to_thread(obsolete.remove_temp_folders)))
 
-    def _forget(self, converted: ConvertedExports) -> None:
-        if self._kept is converted:
-            self._kept = None
-            asyncio.get_running_loop().run_in_executor(None, converted.remove)
+    def _expire_cache(self, converted: ConvertedExports) -> None:
+        if self._cached is converted:
+            self._cached = None
+            asyncio.get_running_loop().run_in_executor(None, converted.remove_temp_folders)
 
 
-def join_exports(paths: Sequence[Path]) -> list[Path]:
+def collapse_export_paths(paths: Sequence[Path]) -> list[Path]:
     """Replace the entries of an export by their folder, if all are named, as by `*` or a drop. Blocking."""
-    named = set(paths)
+    named_paths = set(paths)
 
-    def is_whole(folder: Path) -> bool:
+    def is_complete_export(folder: Path) -> bool:
         try:
             entries = [folder / name for name in entries_in(str(folder)) if is_visible(name)]
-            found = unpacked_at(folder) if len(entries) > 1 and named.issuperset(entries) else None
+            export = unpacked_at(folder) if len(entries) > 1 and named_paths.issuperset(entries) else None
         except OSError:
             return False  # Each entry then waits, or stays private as a part of the export.
-        return found is not None and found.layout.format is not None and not found.layout.pages
+        return export is not None and export.layout.format is not None and not export.layout.pages
 
-    folders = set(filter(is_whole, {path.parent for path in paths})) if len(named) > 1 else ()
+    folders = set(filter(is_complete_export, {path.parent for path in paths})) if len(named_paths) > 1 else ()
     return [path.parent if path.parent in folders else path for path in paths]
 
 
-def _is_taken(request: ImportRequest, path: Path) -> bool:
+def _is_forced_in(request: ImportRequest, path: Path) -> bool:
     return request.everything or any(map(path.is_relative_to, request.also))
 
 
-def _imported_from(db: sqlite3.Connection, folder: Path) -> dict[Path, str | None]:
+def _files_imported_from(db: sqlite3.Connection, folder: Path) -> dict[Path, str | None]:
     """Find the files that an import took from a folder one by one, with their audiences."""
     sources = sources_below(db, folder)
-    return {one.path: audience_of_source(db, one) for one in sources if not is_standalone(db, one.item)}
+    return {
+        source.path: audience_of_source(db, source)
+        for source in sources
+        if not is_standalone(db, source.item)
+    }
 
 
-def _state_of(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
+def _file_stamps(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
     """Describe files so that a change is seen."""
-    found = []
+    stamps = []
     for path in paths:
-        state = (0, 0)
+        stamp = (0, 0)
         with suppress(OSError):
             if path.is_file():
-                state = ((about := path.stat()).st_size, about.st_mtime_ns)
-        found.append((str(path), *state))
-    return tuple(found)
+                stamp = ((file_stat := path.stat()).st_size, file_stat.st_mtime_ns)
+        stamps.append((str(path), *stamp))
+    return tuple(stamps)
 
 
-def _some(entries: Generator[int, None, None], monotonic: Callable[[], float]) -> bool:
+def _convert_one_step(entries: Generator[int, None, None], monotonic: Callable[[], float]) -> bool:
     """Write out entries for a moment; whether these were the last ones."""
     end = monotonic() + _STEP_SECONDS
     return all(monotonic() < end for _ in entries)

@@ -16,19 +16,20 @@ from pknd.formats.capture.files.reading import shown
 class SelectedFiles:
     """Files of a followed folder that a walk found before; an import takes these and walks no more.
 
-    A file gets the audience `usual` if nothing states another one. `keeps`: an item keeps its audience unless
+    A file gets the audience `default_audience` if nothing states another one. `keeps_audience`: an item
+    keeps its audience unless
     the file states one, whatever the request asks for. `renamed` has the earlier paths of files. When all
-    are read, `postponed` names those that are left for the next time.
+    are read, `postponed_paths` names those that are left for the next time.
     """
 
-    found: Sequence[FoundFile]
-    usual: str
-    keeps: bool = False
+    files: Sequence[FoundFile]
+    default_audience: str
+    keeps_audience: bool = False
     renamed: Mapping[Path, Path] = field(default_factory=dict)
-    postponed: Callable[[], Container[str]] = frozenset
+    postponed_paths: Callable[[], Container[str]] = frozenset
     left_out: Sequence[FoundFile] = ()
-    """Ignored files and folders that are not among `found`."""
-    doubted: Container[Path] = ()
+    """Ignored files and folders that are not among `files`."""
+    maybe_renamed: Container[Path] = ()
     """New files that may be renamed notes for fewer readers. They stay private unless they state readers."""
     moves: Mapping[Path, Path] = field(default_factory=dict)
     """Earlier paths of texts whose old or new path is taken."""
@@ -36,21 +37,21 @@ class SelectedFiles:
     """Kept-back files and folders that the user has said yes to."""
 
 
-def walk_of(request: ImportRequest) -> Iterator[FoundFile]:
+def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
     """Walk the files and folders that a request names; blocking."""
     also = frozenset(map(Path, request.also))
     return walk([Path(path) for path in request.paths], everything=request.everything, also=also)
 
 
-def ignored_files(found: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
+def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
     """List what was left out, as the summary of an import has it."""
     return tuple(
         IgnoredFile(shown(file.path), file.ignored, file.secret, file.corrected)
-        for file in found
+        for file in found_files
         if file.ignored is not None and not file.waits
     )
 
 
-def waiting_folders(found: Iterable[FoundFile]) -> list[FileNote]:
+def waiting_folders(found_files: Iterable[FoundFile]) -> list[FileNote]:
     """List the folders that wait for a yes as a whole."""
-    return [FileNote(shown(folder.path), folder.ignored or "") for folder in found if folder.waits]
+    return [FileNote(shown(folder.path), folder.ignored or "") for folder in found_files if folder.waits]

@@ -18,7 +18,7 @@ _MAX_NAMES = 100
 _MIN_SHARED_NAMES = 3
 
 
-class _Wiki(NamedTuple):
+class _KnownWiki(NamedTuple):
     """The path and the names are hashes, since a retraction leaves none of them behind."""
 
     path: str
@@ -28,43 +28,55 @@ class _Wiki(NamedTuple):
 
 
 class FormerAddresses:
-    """The addresses that the user has `given` now, or else gave before. Blocking."""
+    """The addresses that the user has `new_addresses` now, or else gave before. Blocking."""
 
     def __init__(
-        self, db: sqlite3.Connection | None = None, given: Sequence[str] = (), audience: str | None = None
+        self,
+        db: sqlite3.Connection | None = None,
+        new_addresses: Sequence[str] = (),
+        audience: str | None = None,
     ) -> None:
-        self._given, self._audience = given, audience
-        self._known = [_Wiki(*row) for row in (FORMER_ADDRESSES.get(db) if db else None) or ()]
+        self._new_addresses, self._audience = new_addresses, audience
+        self._known_wikis = [_KnownWiki(*row) for row in (FORMER_ADDRESSES.get(db) if db else None) or ()]
         self.has_changed = False
 
-    def of(self, root: Path, place: Path) -> list[str]:
-        """List the addresses of an imported folder. `place` is the path by which it is known."""
-        if not self._given and not self._known:
+    def for_folder(self, root: Path, stable_path: Path) -> list[str]:
+        """List the addresses of an imported folder. `stable_path` is the path by which it is known."""
+        if not self._new_addresses and not self._known_wikis:
             return []
-        names = [_hash(name) for name in sorted(names_in(root))[:_MAX_NAMES]]
-        if self._given:
-            wiki = _Wiki(_hash(place), self._audience, names, [one for one in self._given if one])
-            self._known = [wiki, *(one for one in self._known if one.path != wiki.path)][:_MAX_WIKIS]
+        name_hashes = [_hash(name) for name in sorted(names_in(root))[:_MAX_NAMES]]
+        if self._new_addresses:
+            wiki = _KnownWiki(
+                _hash(stable_path),
+                self._audience,
+                name_hashes,
+                [address for address in self._new_addresses if address],
+            )
+            self._known_wikis = [
+                wiki,
+                *(other_wiki for other_wiki in self._known_wikis if other_wiki.path != wiki.path),
+            ][:_MAX_WIKIS]
             self.has_changed = True
             return wiki.addresses
-        paths = {_hash(one) for one in (place, *place.parents)}
-        same = (one for one in self._known if one.path in paths)
+        path_hashes = {_hash(folder) for folder in (stable_path, *stable_path.parents)}
+        same_path = (known_wiki for known_wiki in self._known_wikis if known_wiki.path in path_hashes)
         # A newer copy may lie in another folder.
-        alike = (
-            one
-            for one in self._known
-            if one.audience == self._audience
-            and len({*names} & {*one.names}) >= max(_MIN_SHARED_NAMES, len({*names, *one.names}) * 0.6)
+        similar = (
+            known_wiki
+            for known_wiki in self._known_wikis
+            if known_wiki.audience == self._audience
+            and len({*name_hashes} & {*known_wiki.names})
+            >= max(_MIN_SHARED_NAMES, len({*name_hashes, *known_wiki.names}) * 0.6)
         )
-        return found.addresses if (found := next(same, None) or next(alike, None)) else []
+        return match.addresses if (match := next(same_path, None) or next(similar, None)) else []
 
-    def of_export(self, program: str) -> list[str]:
+    def for_export(self, program: str) -> list[str]:
         """List the addresses of the wiki whose exports go to this audience. Each has another file name."""
-        place = EXPORTS_ROOT / program / (self._audience or "")
-        return self.of(place, place)
+        stable_path = EXPORTS_ROOT / program / (self._audience or "")
+        return self.for_folder(stable_path, stable_path)
 
-    def keep(self, db: sqlite3.Connection) -> None:
-        FORMER_ADDRESSES.put(db, self._known)
+    def save(self, db: sqlite3.Connection) -> None:
+        FORMER_ADDRESSES.put(db, self._known_wikis)
 
 
 def _hash(name: str | Path) -> str:

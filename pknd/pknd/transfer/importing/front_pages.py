@@ -21,33 +21,39 @@ from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader, whole_tree_reader
 from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.importing.placing import folders_of
+from pknd.transfer.importing.folder_planning import folder_history
 from pknd.transfer.importing.scan import ImportScan
 
 
 def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleView, now: int) -> FolderChanges:
     """Plan the moves, after the files of an import are stored; blocking. A person's move stays."""
-    filing, taken = FolderChanges(), set[tuple[str, str]]()
+    filing, claimed_folders = FolderChanges(), set[tuple[str, str]]()
     for name, state in _pages_beside_folders(db, scan):
         if state.path is None or reason_not_movable(state, people):
             continue
         tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
-        whole = whole_tree_reader(db, tree, people.me, now)
+        full_tree = whole_tree_reader(db, tree, people.me, now)
         if rank == FRONT_PAGE_RANK:
-            if len(whole.children(parent, limit=2)) > 1:
+            if len(full_tree.children(parent, limit=2)) > 1:
                 continue
             # Its file and folder were renamed, and the subpages have moved already.
             parent, rank = split_path(parent)[0], folder_setting_of(db, tree, parent).rank
         folder = typed_path(f"{parent}/{UNFIT.sub('-', name)}")
         is_personal = state.circle is None and state.audience != PRIVATE
-        seen = (
-            TreeReader(db, ItemFilter(audience=state.audience, now=now), people.me) if is_personal else whole
+        visible_tree = (
+            TreeReader(db, ItemFilter(audience=state.audience, now=now), people.me)
+            if is_personal
+            else full_tree
         )
-        if (tree, folder) in taken or not seen.has_items_in(folder) or _has_front_page(seen, folder):
+        if (
+            (tree, folder) in claimed_folders
+            or not visible_tree.has_items_in(folder)
+            or _has_front_page(visible_tree, folder)
+        ):
             continue
-        if state.position.rank != FRONT_PAGE_RANK and folder in folders_of(db, state.item):
+        if state.position.rank != FRONT_PAGE_RANK and folder in folder_history(db, state.item):
             continue
-        taken.add((tree, folder))
+        claimed_folders.add((tree, folder))
         filing.items[state.item] = Placement(path=folder, rank=FRONT_PAGE_RANK)
         if rank and not folder_setting_of(db, tree, folder).rank:
             filing.set_folder(tree, folder, rank=rank)
@@ -56,14 +62,22 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
 
 def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[tuple[str, ItemState]]:
     """Yield the texts whose files lie beside a folder of their name, each after that name."""
-    places = {scan.path(number): one.file.path for number, one in scan.files.items()}
+    stable_paths = {scan.path(number): scanned.file.path for number, scanned in scan.files.items()}
     # A follower imports only what has changed, which may be the first subpage.
-    for folder in {above for near in {path.parent for path in places} for above in (near, *near.parents)}:
+    for folder in {
+        ancestor
+        for parent in {path.parent for path in stable_paths}
+        for ancestor in (parent, *parent.parents)
+    }:
         if folder.name:
-            places.setdefault(path := Path(f"{folder}.md"), path)
-    for path, place in places.items():
-        is_beside = os.path.isdir(os.path.splitext(path)[0])  # noqa: PTH112, PTH122 - quicker, and never raises
-        if is_beside and path not in scan.teams.listed and (source := source_at(db, place)) is not None:
+            stable_paths.setdefault(path := Path(f"{folder}.md"), path)
+    for path, stable_path in stable_paths.items():
+        has_folder = os.path.isdir(os.path.splitext(path)[0])  # noqa: PTH112, PTH122 - quicker, and never raises
+        if (
+            has_folder
+            and path not in scan.team_files.by_path
+            and (source := source_at(db, stable_path)) is not None
+        ):
             state = state_of(db, source.item)
             if state.kind in ("note", "page") and not (state.is_attached or state.is_trashed):
                 yield path.stem, state

@@ -51,68 +51,83 @@ from pknd.storage.store.sources.source_files import (
     update_source_details,
 )
 from pknd.storage.store.sources.standalone import mark_standalone
-from pknd.transfer.importing.account import account_of
+from pknd.transfer.importing.account import build_import_report
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
-from pknd.transfer.importing.continuing import continue_items, leave_in_place
 from pknd.transfer.importing.converted_exports import ConvertedExports
-from pknd.transfer.importing.doubted_files import DOUBTED, find_doubted
-from pknd.transfer.importing.exports import ExportConverter, join_exports
-from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files, waiting_folders, walk_of
-from pknd.transfer.importing.kept_files import KeptFiles
-from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
-from pknd.transfer.importing.missing_files import gone_from
-from pknd.transfer.importing.older_sources import renew_sources
-from pknd.transfer.importing.ordering import order_tree
-from pknd.transfer.importing.placing import Placer, Placing
-from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
-from pknd.transfer.importing.remembering import folder_entries, loose_entries, new_rows
-from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, failure
+from pknd.transfer.importing.doubted_files import DOUBTED_REASON, mark_doubted_files
+from pknd.transfer.importing.exports import ExportConverter, collapse_export_paths
+from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files, waiting_folders, walk_request
+from pknd.transfer.importing.folder_planning import FolderPlan, FolderPlanner
+from pknd.transfer.importing.item_matching import keep_current_folders, match_existing_items
+from pknd.transfer.importing.kept_back_check import KeptBackCheck
+from pknd.transfer.importing.kept_back_rows import (
+    build_kept_back_rows,
+    folders_to_remember,
+    single_files_to_remember,
+)
+from pknd.transfer.importing.left_behind import describe_left_item, find_replaced_versions, publish_redirects
+from pknd.transfer.importing.missing_files import find_missing_files
+from pknd.transfer.importing.older_sources import migrate_sources
+from pknd.transfer.importing.ordering import apply_navigations
+from pknd.transfer.importing.relinking import dead_link_notes, may_lack_links, relink
+from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, describe_failure
 from pknd.transfer.importing.team_wikis import restore_wikis
-from pknd.transfer.importing.withheld import kept_narrow, uncovered_pictures, withheld_files
+from pknd.transfer.importing.withheld import (
+    check_uncovered_pictures,
+    narrow_audience_notes,
+    withheld_file_notes,
+)
 
-_READ_AT_ONCE = 128
-_MANY_FILES = 5000
+_FILES_PER_READ = 128
+_LARGE_IMPORT_FILES = 5000
 MAX_FILES = 1_000_000
-_WITHDRAWN = "a page with its name and title was moved to other readers; share that one to undo the move"
+_WITHDRAWN_REASON = (
+    "a page with its name and title was moved to other readers; share that one to undo the move"
+)
 
 
 @dataclass(slots=True)
-class _Planned:
-    """Plan of an import: `new` files by number, `late` ones whose version may lack a link, and notices on
+class _ImportPlan:
+    """Plan of an import: `to_write` files by number, `to_relink` ones whose version may lack a link, and
+    notices on
     others."""
 
-    new: dict[int, FilePlan] = field(default_factory=dict)
-    same: dict[int, FilePlan] = field(default_factory=dict)
-    late: list[int] = field(default_factory=list)
+    to_write: dict[int, FilePlan] = field(default_factory=dict)
+    unchanged: dict[int, FilePlan] = field(default_factory=dict)
+    to_relink: list[int] = field(default_factory=list)
     skipped: list[FileNote] = field(default_factory=list)
-    left: dict[int, LeftItem] = field(default_factory=dict)
-    elsewhere: set[Path] = field(default_factory=set)
-    placing: Placing = field(default_factory=Placing)
+    left_items: dict[int, LeftItem] = field(default_factory=dict)
+    old_paths: set[Path] = field(default_factory=set)
+    folder_plan: FolderPlan = field(default_factory=FolderPlan)
     doubted: list[SourceFile] = field(default_factory=list)
     continued: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
 
     def add(self, number: int, plan: FilePlan, *, again: bool) -> None:
         """Sort a file by its plan, which replaces any earlier one."""
-        self.new.pop(number, None)
+        self.to_write.pop(number, None)
         if plan.moved_from is not None:
-            self.elsewhere.add(plan.moved_from)
+            self.old_paths.add(plan.moved_from)
         if plan.is_same:
-            self.same[number] = plan
+            self.unchanged[number] = plan
         elif plan.is_erased and not again:
             self.skipped.append(FileNote(shown(plan.file.path), ERASED_NOTICE))
         else:
-            self.new[number] = plan
-            if (left := plan.describe_old_item()) is not None:
-                self.left[number] = left
+            self.to_write[number] = plan
+            if (left_item := plan.describe_old_item()) is not None:
+                self.left_items[number] = left_item
 
     @property
     def cautions(self) -> tuple[FileNote, ...]:
-        plans = (*self.new.values(), *self.same.values())
+        plans = (*self.to_write.values(), *self.unchanged.values())
         return (
-            *(FileNote(shown(one.file.path), ERASED_NOTICE) for one in self.new.values() if one.is_erased),
-            *(FileNote(shown(one.file.path), one.caution) for one in plans if one.caution),
+            *(
+                FileNote(shown(plan.file.path), ERASED_NOTICE)
+                for plan in self.to_write.values()
+                if plan.is_erased
+            ),
+            *(FileNote(shown(plan.file.path), plan.caution) for plan in plans if plan.caution),
         )
 
 
@@ -121,8 +136,8 @@ class Importer:
         self._env = env
         self._publisher = publisher
         self._config = config
-        self._turn = asyncio.Lock()
-        self._exports = ExportConverter(env, publisher.check_free_bytes)
+        self._write_lock = asyncio.Lock()
+        self._export_converter = ExportConverter(env, publisher.check_free_bytes)
 
     @property
     def people(self) -> PeopleView:
@@ -132,433 +147,517 @@ class Importer:
     async def run(
         self,
         request: ImportRequest,
-        chosen: SelectedFiles | None = None,
-        unread: Mapping[Path, OSError] | None = None,
+        selection: SelectedFiles | None = None,
+        unreadable_paths: Mapping[Path, OSError] | None = None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import, with progress events and the summary last. All files are read first, then written. Exports
-        of other programs are written out before. The named files `unread` wait.
+        of other programs are written out before. The named files `unreadable_paths` wait.
 
         One import writes at a time, since two could make two items of one file.
         """
         async with (
-            nullcontext() if request.dry_run else self._turn,
-            aclosing(self._run(request, chosen, ConvertedExports(unread=dict(unread or {})))) as steps,
+            nullcontext() if request.dry_run else self._write_lock,
+            aclosing(
+                self._convert_and_import(
+                    request, selection, ConvertedExports(unreadable_paths=dict(unreadable_paths or {}))
+                )
+            ) as steps,
         ):
             async for step in steps:
                 yield step
 
-    async def _run(
-        self, request: ImportRequest, chosen: SelectedFiles | None, converted: ConvertedExports
+    async def _convert_and_import(
+        self, request: ImportRequest, selection: SelectedFiles | None, converted: ConvertedExports
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         for path in request.paths:
             if not Path(path).is_absolute():
                 raise DomainError(ErrorCode.BAD_REQUEST, f"the path {str(path)!r} is not absolute")
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._publisher.people, request.audience))
-            if request.widen is None and chosen is None:
+            if request.widen is None and selection is None:
                 # Earlier clients ask the user themselves, and do not send the answer.
                 request = replace(request, widen=True)
-        request = await asyncio.to_thread(_respelled, request)
+        request = await asyncio.to_thread(_with_canonical_paths, request)
         pool, summary = AnalysisPool(), None
         try:
             # A followed folder is never an export: its files change one by one.
-            named = [Path(path) for path in request.paths if chosen is None and not request.as_followed]
-            writing = self._exports.write_out(named, converted, request)
-            async with aclosing(writing), aclosing(self._import(request, converted, pool, chosen)) as steps:
-                async for progress in writing:
+            named_paths = [
+                Path(path) for path in request.paths if selection is None and not request.as_followed
+            ]
+            converting = self._export_converter.convert_exports(named_paths, converted, request)
+            async with (
+                aclosing(converting),
+                aclosing(self._import_files(request, converted, pool, selection)) as steps,
+            ):
+                async for progress in converting:
                     yield progress
                 async for step in steps:
-                    if isinstance(told := converted.told(step), ImportSummary):
-                        summary = told
+                    if isinstance(event := converted.with_display_paths(step), ImportSummary):
+                        summary = event
                     else:
-                        yield told
+                        yield event
         finally:
             try:
                 await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
             finally:
-                await over(asyncio.ensure_future(asyncio.to_thread(converted.conversions.remove)))
-                await self._exports.close(converted, is_kept=request.dry_run and summary is not None)
+                await over(asyncio.ensure_future(asyncio.to_thread(converted.conversions.remove_temp_files)))
+                await self._export_converter.clean_up(
+                    converted, should_cache=request.dry_run and summary is not None
+                )
         if summary is not None:
-            if summary.imported + summary.unchanged >= _MANY_FILES:
+            if summary.imported + summary.unchanged >= _LARGE_IMPORT_FILES:
                 await asyncio.to_thread(release_free_memory)
             yield summary
 
-    async def _import(
+    async def _import_files(
         self,
         request: ImportRequest,
         converted: ConvertedExports,
         pool: AnalysisPool,
-        chosen: SelectedFiles | None,
+        selection: SelectedFiles | None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
-        await renew_sources(self._env, keep_metadata=self._publisher.keep_metadata)
-        named = [Path(path) for path in request.paths]
-        request = converted.request(request)
-        walked = walk_of(request) if chosen is None else chosen.found
-        found = await asyncio.to_thread(list, walked)
-        if len(found) > MAX_FILES:
-            raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MAX_FILES} at once")
-        files = [one.path for one in found if one.problem is None and one.ignored is None]
-        left_out = [one for one in found if one.problem is not None or one.ignored is not None]
-        left_out += [waiting_file(path, path.parent, error) for path, error in converted.unread.items()]
-        del found
+        await migrate_sources(self._env, keep_metadata=self._publisher.keep_metadata)
+        named_paths = [Path(path) for path in request.paths]
+        request = converted.redirect_request(request)
+        walked = walk_request(request) if selection is None else selection.files
+        found_files = await asyncio.to_thread(list, walked)
+        if len(found_files) > MAX_FILES:
+            raise DomainError(ErrorCode.TOO_LARGE, f"{len(found_files)} files; at most {MAX_FILES} at once")
+        files = [file.path for file in found_files if file.problem is None and file.ignored is None]
+        left_out = [file for file in found_files if file.problem is not None or file.ignored is not None]
+        left_out += [
+            waiting_file(path, path.parent, error) for path, error in converted.unreadable_paths.items()
+        ]
+        del found_files
         roots = [Path(path) for path in request.paths]
         people = self._publisher.people
-        if chosen is None:
+        if selection is None:
             check_writer(people, request.audience)
-        default = self._config.config.default_audience if chosen is None else chosen.usual
+        default_audience = (
+            self._config.config.default_audience if selection is None else selection.default_audience
+        )
         scan = await self._env.store.read(
             lambda db: begin_scan(
-                db, roots, people=people, request=request, default=default, converted=converted
+                db,
+                roots,
+                people=people,
+                request=request,
+                default_audience=default_audience,
+                converted=converted,
             )
         )
-        if chosen is not None:
-            scan.keeps, scan.renamed, scan.doubted = chosen.keeps, chosen.renamed, chosen.doubted
-        scan.is_followed = chosen is not None or request.as_followed
+        if selection is not None:
+            scan.keeps_audience, scan.renamed, scan.maybe_renamed = (
+                selection.keeps_audience,
+                selection.renamed,
+                selection.maybe_renamed,
+            )
+        scan.is_followed = selection is not None or request.as_followed
         if not request.dry_run:
-            await self._remember(left_out)
+            await self._remember_left_out(left_out)
         conversions, omissions = converted.conversions, converted.omissions
-        files = await asyncio.to_thread(conversions.without_machinery, files, set(named), omissions)
-        wanted = await asyncio.to_thread(
+        files = await asyncio.to_thread(
+            conversions.without_wiki_internals, files, set(named_paths), omissions
+        )
+        convertible = await asyncio.to_thread(
             lambda: [
-                one
-                for one in converted.convertible(files)
-                if not (scan.sites.holds_back(one) or one in scan.teams.listed)
+                path
+                for path in converted.convertible_files(files)
+                if not (scan.sites.is_unused_scaffolding(path) or path in scan.team_files.by_path)
             ]
         )
         converting = conversions.convert(
-            self._env, self._publisher.media, wanted, omissions, asked=request.pages
+            self._env, self._publisher.media, convertible, omissions, wants_pages=request.pages
         )
         async with aclosing(converting):
             async for progress in converting:
                 yield progress
-        files += conversions.attached
-        traces = request.keep_metadata or self._publisher.keep_metadata
-        for at in range(0, len(files), _READ_AT_ONCE):
-            part = files[at : at + _READ_AT_ONCE]
+        files += conversions.attachment_paths
+        keep_metadata = request.keep_metadata or self._publisher.keep_metadata
+        for offset in range(0, len(files), _FILES_PER_READ):
+            chunk = files[offset : offset + _FILES_PER_READ]
             await asyncio.to_thread(
-                self._env.store.read_blocking, partial(scan.read, files=self._env.store.files, paths=part)
+                self._env.store.read_blocking, partial(scan.read, files=self._env.store.files, paths=chunk)
             )
             if not request.dry_run:
                 # Processes start while the other files are read.
-                await asyncio.to_thread(pool.expect, scan.new_chars * len(files) // (at + len(part)))
-            yield Progress(at + len(part), None, shown(part[-1]))
-        kept, store = KeptFiles(scan, request, chosen), self._env.store
-        following = partial(scan.follow_texts, files=store.files, earlier=chosen.moves if chosen else {})
-        await asyncio.to_thread(store.read_blocking, following)
-        await asyncio.to_thread(store.read_blocking, kept.look_up)
-        if chosen is not None:
-            await asyncio.to_thread(_leave_changed, scan, chosen)
-        await asyncio.to_thread(scan.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
-        planned = await asyncio.to_thread(self._plan, scan, request, kept)
-        withheld = await asyncio.to_thread(withheld_files, scan, people, refuses=chosen is None)
-        uncovered = uncovered_pictures(scan, planned.new)
+                await asyncio.to_thread(pool.scale_for, scan.new_chars * len(files) // (offset + len(chunk)))
+            yield Progress(offset + len(chunk), None, shown(chunk[-1]))
+        kept_back_check, store = KeptBackCheck(scan, request, selection), self._env.store
+        detect_moves = partial(
+            scan.detect_moved_texts, files=store.files, known_moves=selection.moves if selection else {}
+        )
+        await asyncio.to_thread(store.read_blocking, detect_moves)
+        await asyncio.to_thread(store.read_blocking, kept_back_check.look_up_files)
+        if selection is not None:
+            await asyncio.to_thread(_skip_postponed, scan, selection)
+        await asyncio.to_thread(scan.add_left_out, [*left_out, *(selection.left_out if selection else ())])
+        import_plan = await asyncio.to_thread(self._plan_import, scan, request, kept_back_check)
+        withheld = await asyncio.to_thread(withheld_file_notes, scan, people, strict=selection is None)
+        picture_warnings = check_uncovered_pictures(scan, import_plan.to_write)
         writer = BatchWriter(
             self._env,
             self._publisher,
             pool,
             scan,
-            planned.new,
-            planned.placing,
-            traces=request.keep_metadata,
+            import_plan.to_write,
+            import_plan.folder_plan,
+            keep_metadata=request.keep_metadata,
         )
-        done, linked, since = writer.done, 0, self._env.now()
-        replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
-        if request.dry_run and chosen is None:
-            for seen, (number, one) in enumerate(planned.new.items(), 1):
-                if one.audience != PRIVATE and suffix_of(one.file.path.name) in STRUCTURED_SUFFIXES:
-                    done.notes += await asyncio.to_thread(_hidden_parts, scan, number, self._publisher)
-                    yield Progress(seen, len(planned.new), shown(one.file.path))
+        written, relinked_count, started_at = writer.progress, 0, self._env.now()
+        replaced = await self._env.store.read(
+            lambda db: find_replaced_versions(db, import_plan.to_write, people)
+        )
+        if request.dry_run and selection is None:
+            for checked_count, (number, plan) in enumerate(import_plan.to_write.items(), 1):
+                if plan.audience != PRIVATE and suffix_of(plan.file.path.name) in STRUCTURED_SUFFIXES:
+                    written.notes += await asyncio.to_thread(
+                        _hidden_part_warnings, scan, number, self._publisher
+                    )
+                    yield Progress(checked_count, len(import_plan.to_write), shown(plan.file.path))
         if not request.dry_run:
-            if kept.has_changes:
-                await store.write(partial(kept.keep, now=self._env.now()))
+            if kept_back_check.has_changes:
+                await store.write(partial(kept_back_check.save, now=self._env.now()))
             # First, since the doubt may come from the items that are noted next.
-            if planned.doubted:
-                await self._env.store.write(partial(mark_maybe_retracted, files=planned.doubted))
-            if scan.returned is not None and (found_again := scan.returned.matched_sources):
-                await self._env.store.write(lambda db: put_sources(db, found_again))
-            async for progress in self._move(planned.placing):
+            if import_plan.doubted:
+                await self._env.store.write(partial(mark_maybe_retracted, files=import_plan.doubted))
+            if scan.item_matcher is not None and (matched_sources := scan.item_matcher.matched_sources):
+                await self._env.store.write(lambda db: put_sources(db, matched_sources))
+            async for progress in self._move_items(import_plan.folder_plan):
                 yield progress
             if scan.sites.addresses.has_changed:
-                await self._env.store.write(scan.sites.addresses.keep)
-            if moved := _relocated(scan):
+                await self._env.store.write(scan.sites.addresses.save)
+            if moved := _relocated_sources(scan):
                 await store.write(partial(relocate_sources, moved=moved))
-            await self._note_same(planned)
-            async with aclosing(writer.write(named)) as steps:
+            await self._update_unchanged_sources(import_plan)
+            async with aclosing(writer.write(named_paths)) as steps:
                 async for progress in steps:
                     yield progress
-            await self._note_standalone(scan, set(named), done.stored)
-            late = [] if done.is_volume_full else planned.late
-            async for step in relink(self._env, self._publisher, scan, late):
-                linked += step.linked
-                done.notes += [_not_linked(path, error) for path, error in step.failed]
-                yield Progress(step.seen, len(late), "links")
-            replaced = {} if done.is_volume_full else replaced
-            pairs = [(planned.new[number], old) for number, old in replaced.items() if number in done.stored]
-            async for progress in leave_notices(self._env.store, self._publisher, pairs):
+            await self._mark_standalone(scan, set(named_paths), written.stored)
+            to_relink = [] if written.is_volume_full else import_plan.to_relink
+            async for step in relink(self._env, self._publisher, scan, to_relink):
+                relinked_count += step.relinked
+                written.notes += [_missing_links_note(path, error) for path, error in step.failed]
+                yield Progress(step.checked, len(to_relink), "links")
+            replaced = {} if written.is_volume_full else replaced
+            pairs = [
+                (import_plan.to_write[number], old_version)
+                for number, old_version in replaced.items()
+                if number in written.stored
+            ]
+            async for progress in publish_redirects(self._env.store, self._publisher, pairs):
                 yield progress
-            books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if converted.exports else ())]
-            is_named = request.pages and not planned.placing.nameless
-            ordering = order_tree(
-                self._env, self._publisher, scan, books, since, makes_folders=is_named, batch=writer.mark
+            outline_roots = (
+                []
+                if written.is_volume_full
+                else [*named_paths, *(ZIPPED_FOLDERS if converted.exports else ())]
             )
-            wikis = restore_wikis(self._env, self._publisher, converted, writer.mark)
-            for work in (ordering, wikis) if books else ():
-                async with aclosing(work):
-                    async for said in work:
-                        if isinstance(said, Progress):
-                            yield said
+            makes_folders = request.pages and not import_plan.folder_plan.without_folder_names
+            ordering = apply_navigations(
+                self._env,
+                self._publisher,
+                scan,
+                outline_roots,
+                started_at,
+                makes_folders=makes_folders,
+                batch_id=writer.batch_id,
+            )
+            wikis = restore_wikis(self._env, self._publisher, converted, writer.batch_id)
+            for phase in (ordering, wikis) if outline_roots else ():
+                async with aclosing(phase):
+                    async for event in phase:
+                        if isinstance(event, Progress):
+                            yield event
                         else:
-                            done.notes.append(said)
-        gone, more = await asyncio.to_thread(
-            gone_from,
+                            written.notes.append(event)
+        missing_files, empty_folder_notes = await asyncio.to_thread(
+            find_missing_files,
             self._env,
-            converted.others(roots) if chosen is None else (),
-            [*files, *(one.path for one in left_out)],
-            planned.elsewhere.union(scan.moves.values()),
+            converted.without_exports(roots) if selection is None else (),
+            [*files, *(file.path for file in left_out)],
+            import_plan.old_paths.union(scan.moves.values()),
         )
-        new = {number: one for number, one in planned.new.items() if number in done.stored or request.dry_run}
+        imported = {
+            number: plan
+            for number, plan in import_plan.to_write.items()
+            if number in written.stored or request.dry_run
+        }
         yield ImportSummary(
-            len(new),
-            len(planned.same),
-            (*_problems(left_out), *scan.failed, *done.failed.values()),
-            dict(Counter(audience_label(people, one.audience) for one in new.values())),
+            len(imported),
+            len(import_plan.unchanged),
+            (*_walk_failures(left_out), *scan.failed, *written.failed.values()),
+            dict(Counter(audience_label(people, plan.audience) for plan in imported.values())),
             request.dry_run,
-            tuple(planned.skipped),
+            tuple(import_plan.skipped),
             (
-                *_notes(scan, new),
+                *_scan_notices(scan, imported),
                 *withheld,
-                *kept.shared,
-                *kept_narrow(scan, {**planned.same, **new}, people),
-                *(note for note in done.notes if not _repeats(note, uncovered)),
-                *more,
-                *planned.placing.notes,
-                *await self._env.store.read(lambda db: list(dead_links(db, people, scan, new))),
+                *kept_back_check.shared_by_script,
+                *narrow_audience_notes(scan, {**import_plan.unchanged, **imported}, people),
+                *(note for note in written.notes if not _repeats_caution(note, picture_warnings)),
+                *empty_folder_notes,
+                *import_plan.folder_plan.notes,
+                *await self._env.store.read(lambda db: list(dead_link_notes(db, people, scan, imported))),
             ),
             tuple(
-                left_for(left, people, moves=number in replaced)
-                for number, left in planned.left.items()
-                if number in new
+                describe_left_item(left_item, people, moves=number in replaced)
+                for number, left_item in import_plan.left_items.items()
+                if number in imported
             ),
-            linked,
-            tuple(gone),
-            _files(new, people) if request.dry_run else (),
-            folders=tuple(sorted(planned.placing.shared)),
-            moved=len(planned.placing.moves),
-            unasked=tuple(planned.placing.unasked),
-            doubled=tuple(planned.placing.doubled),
+            relinked_count,
+            tuple(missing_files),
+            _describe_planned_files(imported, people) if request.dry_run else (),
+            folders=tuple(sorted(import_plan.folder_plan.shared_folders)),
+            moved=len(import_plan.folder_plan.moves),
+            unasked=tuple(import_plan.folder_plan.awaiting_consent),
+            doubled=tuple(import_plan.folder_plan.name_clashes),
             ignored=ignored_files(left_out),
-            withheld=tuple(one.path for one in withheld),
-            with_place=0 if traces else _with_place(scan, new),
-            continued=tuple(planned.continued.values()),
-            unconfirmed=tuple(planned.unconfirmed),
-            cautions=(*uncovered, *planned.cautions),
-            account=await self._env.store.read(lambda db: account_of(db, scan, planned.same | new, people)),
-            kept_back=(*kept.waiting, *waiting_folders(left_out)),
+            withheld=tuple(note.path for note in withheld),
+            with_place=0 if keep_metadata else _count_with_location(scan, imported),
+            continued=tuple(import_plan.continued.values()),
+            unconfirmed=tuple(import_plan.unconfirmed),
+            cautions=(*picture_warnings, *import_plan.cautions),
+            account=await self._env.store.read(
+                lambda db: build_import_report(db, scan, import_plan.unchanged | imported, people)
+            ),
+            kept_back=(*kept_back_check.kept_back, *waiting_folders(left_out)),
         )
 
-    async def _remember(self, left_out: Sequence[FoundFile]) -> None:
+    async def _remember_left_out(self, left_out: Sequence[FoundFile]) -> None:
         """Remember what is left out, before anything is published."""
         store = self._env.store
         rows = await asyncio.to_thread(
-            lambda: new_rows(store, [*loose_entries(left_out), *folder_entries(left_out)])
+            lambda: build_kept_back_rows(
+                store, [*single_files_to_remember(left_out), *folders_to_remember(left_out)]
+            )
         )
         if rows:
             await store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
 
-    def _plan(self, scan: ImportScan, request: ImportRequest, kept_files: KeptFiles) -> _Planned:
+    def _plan_import(
+        self, scan: ImportScan, request: ImportRequest, kept_back_check: KeptBackCheck
+    ) -> _ImportPlan:
         """Plan all files that were read; blocking."""
-        planned, people = _Planned(), self.people
+        import_plan, people = _ImportPlan(), self.people
         self._env.store.read_blocking(partial(scan.add_published, files=self._env.store.files))
         if not request.again:
-            planned.doubted = self._env.store.read_blocking(
-                partial(find_doubted, scan=scan, me=self.people.me)
+            import_plan.doubted = self._env.store.read_blocking(
+                partial(mark_doubted_files, scan=scan, me=self.people.me)
             )
-        self._env.store.read_blocking(kept_files.hold_notes)
-        scan.resolve()
-        self._env.store.read_blocking(kept_files.hold_attachments)
+        self._env.store.read_blocking(kept_back_check.check_notes)
+        scan.resolve_links()
+        self._env.store.read_blocking(kept_back_check.check_attachments)
 
-        def add(db: sqlite3.Connection, one: ScannedFile) -> FilePlan:
-            traces = request.keep_metadata and scan.path(one.number) == one.file.path
+        def plan_and_add(db: sqlite3.Connection, scanned: ScannedFile) -> FilePlan:
+            keep_metadata = request.keep_metadata and scan.path(scanned.number) == scanned.file.path
             plan = plan_file(
                 db,
                 self._env.store.files,
-                one.file,
-                one.readers,
-                one.source,
-                one.noted,
+                scanned.file,
+                scanned.rules,
+                scanned.source,
+                scanned.stored_source,
                 people,
-                keep_metadata=traces,
+                keep_metadata=keep_metadata,
             )
-            if one.returns and one.source and one.source.digest == one.file.digest:
+            if scanned.team_match and scanned.source and scanned.source.digest == scanned.file.digest:
                 plan = replace(plan, is_same=True, is_fixed=True)
-            elif one.returns:
+            elif scanned.team_match:
                 preconditions, is_erased = (
-                    plan.preconditions + one.returns.checked,
-                    plan.is_erased and not one.returns.checked,
+                    plan.preconditions + scanned.team_match.preconditions,
+                    plan.is_erased and not scanned.team_match.preconditions,
                 )
                 plan = replace(plan, preconditions=preconditions, is_erased=is_erased, is_exported=True)
             # A follower does not open again what the user has closed.
-            elif request.pages and not (scan.keeps and plan.current_id is not None):
+            elif request.pages and not (scan.keeps_audience and plan.current_id is not None):
                 plan = plan_as_page(db, plan)
-            if one.file.path in scan.moves:
+            if scanned.file.path in scan.moves:
                 plan = replace(plan, is_relocated=True)
-            planned.add(one.number, plan, again=request.again)
-            if plan.current_id is None and one.number in planned.new:
+            import_plan.add(scanned.number, plan, again=request.again)
+            if plan.current_id is None and scanned.number in import_plan.to_write:
                 # Links to the file mean the item that it becomes now.
-                scan.items.pop(one.number, None)
+                scan.items.pop(scanned.number, None)
             return plan
 
-        def work(db: sqlite3.Connection) -> None:
-            for one in scan.files.values():
-                if one.returns and one.returns.obstacle:
-                    planned.skipped.append(FileNote(shown(one.file.path), one.returns.obstacle))
-                elif one.is_retracted or one.is_doubted:
-                    reason = "it was deleted in pkn" if one.is_retracted else DOUBTED
-                    reason = _WITHDRAWN if one.is_withdrawn else reason
-                    planned.skipped.append(FileNote(shown(one.file.path), reason))
-                elif not one.is_kept_back:
-                    add(db, one)
+        def plan_all(db: sqlite3.Connection) -> None:
+            for scanned in scan.files.values():
+                if scanned.team_match and scanned.team_match.skip_reason:
+                    import_plan.skipped.append(
+                        FileNote(shown(scanned.file.path), scanned.team_match.skip_reason)
+                    )
+                elif scanned.is_retracted or scanned.is_doubted:
+                    reason = "it was deleted in pkn" if scanned.is_retracted else DOUBTED_REASON
+                    reason = _WITHDRAWN_REASON if scanned.is_withdrawn else reason
+                    import_plan.skipped.append(FileNote(shown(scanned.file.path), reason))
+                elif not scanned.is_kept_back:
+                    plan_and_add(db, scanned)
             # A file finds its item by the folder that it would get as a new one.
-            placer = Placer(db, scan, request, people, self._env.now())
-            planned.placing = placer.plan(
-                {at: one for at, one in (planned.new | planned.same).items() if not scan.files[at].returns}
+            placer = FolderPlanner(db, scan, request, people, self._env.now())
+            import_plan.folder_plan = placer.plan(
+                {
+                    number: plan
+                    for number, plan in (import_plan.to_write | import_plan.unchanged).items()
+                    if not scan.files[number].team_match
+                }
             )
-            found = continue_items(
+            matches = match_existing_items(
                 db,
                 scan,
-                planned.new,
-                planned.placing,
+                import_plan.to_write,
+                import_plan.folder_plan,
                 people,
                 confirmed=request.continues,
                 again=request.again,
             )
-            held = {
-                at: FileNote(shown(planned.new.pop(at).file.path), why)
-                for at, why in sorted(found.held.items())
+            blocked = {
+                number: FileNote(shown(import_plan.to_write.pop(number).file.path), block_reason)
+                for number, block_reason in sorted(matches.blocked.items())
             }
-            planned.skipped += held.values()
-            kept = {at: said for at, said in found.matched.items() if add(db, scan.files[at]).current_id}
-            leave_in_place(planned.placing, kept | held)
-            planned.continued = {
-                at: said for at, said in kept.items() if at in planned.new or at in planned.same
+            import_plan.skipped += blocked.values()
+            continued = {
+                number: note
+                for number, note in matches.matched.items()
+                if plan_and_add(db, scan.files[number]).current_id
             }
-            planned.unconfirmed = found.unconfirmed
-            planned.late = [
-                at for at, plan in planned.same.items() if may_lack_links(db, scan, at, plan, people.me)
+            keep_current_folders(import_plan.folder_plan, continued | blocked)
+            import_plan.continued = {
+                number: note
+                for number, note in continued.items()
+                if number in import_plan.to_write or number in import_plan.unchanged
+            }
+            import_plan.unconfirmed = matches.unconfirmed
+            import_plan.to_relink = [
+                number
+                for number, plan in import_plan.unchanged.items()
+                if may_lack_links(db, scan, number, plan, people.me)
             ]
 
-        self._env.store.read_blocking(work)
-        return planned
+        self._env.store.read_blocking(plan_all)
+        return import_plan
 
-    async def _move(self, placing: Placing) -> AsyncGenerator[Progress, None]:
+    async def _move_items(self, folder_plan: FolderPlan) -> AsyncGenerator[Progress, None]:
         """Move the items of unchanged files, while their earlier places are still noted."""
-        async for step in move_to_folders(self._env.store, self._publisher, placing.moves):
+        async for step in move_to_folders(self._env.store, self._publisher, folder_plan.moves):
             if isinstance(step, Progress):
                 yield step
             else:
-                placing.notes.append(FileNote(step.title, f"it stays in its folder: {step.reason}"))
-        if placing.tops:
-            await self._env.store.write(placing.keep_tops)
+                folder_plan.notes.append(FileNote(step.title, f"it stays in its folder: {step.reason}"))
+        if folder_plan.roots:
+            await self._env.store.write(folder_plan.save_roots)
 
-    async def _note_standalone(self, scan: ImportScan, named: Container[Path], stored: Iterable[int]) -> None:
+    async def _mark_standalone(
+        self, scan: ImportScan, named_paths: Container[Path], stored: Iterable[int]
+    ) -> None:
         """Note the pictures and documents that the user named one by one, and that no note shows."""
         files = (scan.files[number] for number in stored)
         paths = [
-            one.file.path
-            for one in files
-            if one.is_shown and not one.readers.embedding_audiences and one.file.path in named
+            scanned.file.path
+            for scanned in files
+            if scanned.is_attachment
+            and not scanned.rules.embedding_audiences
+            and scanned.file.path in named_paths
         ]
 
-        def work(db: sqlite3.Connection) -> None:
+        def mark_items(db: sqlite3.Connection) -> None:
             for path in paths:
                 if (source := source_at(db, path)) is not None:
                     mark_standalone(db, source.item)
 
         if paths:
-            await self._env.store.write(work)
+            await self._env.store.write(mark_items)
 
-    async def _note_same(self, planned: _Planned) -> None:
+    async def _update_unchanged_sources(self, import_plan: _ImportPlan) -> None:
         """Note the present place and digest of unchanged files."""
         moved = [
-            (one.moved_from, one.file.path) for one in planned.same.values() if one.moved_from is not None
+            (plan.moved_from, plan.file.path)
+            for plan in import_plan.unchanged.values()
+            if plan.moved_from is not None
         ]
         described = [
-            one.file
-            for one in planned.same.values()
-            if one.source is not None
-            and (one.source.file.content, one.source.file.names) != (one.file.content, one.file.names)
+            plan.file
+            for plan in import_plan.unchanged.values()
+            if plan.source is not None
+            and (plan.source.file.content, plan.source.file.names) != (plan.file.content, plan.file.names)
         ]
 
-        matched = [one.source for at, one in planned.same.items() if at in planned.continued and one.source]
+        matched = [
+            plan.source
+            for number, plan in import_plan.unchanged.items()
+            if number in import_plan.continued and plan.source
+        ]
 
-        def work(db: sqlite3.Connection) -> None:
+        def update_sources(db: sqlite3.Connection) -> None:
             put_sources(db, matched)
             for old, new in moved:
                 move_source(db, old, new)
             update_source_details(db, described)
 
         if moved or described or matched:
-            await self._env.store.write(work)
+            await self._env.store.write(update_sources)
 
 
-def _leave_changed(scan: ImportScan, chosen: SelectedFiles) -> None:
-    postponed = chosen.postponed()
-    for number, one in list(scan.files.items()):
-        if str(one.file.path) in postponed:
-            scan.leave(number)
+def _skip_postponed(scan: ImportScan, selection: SelectedFiles) -> None:
+    postponed = selection.postponed_paths()
+    for number, scanned in list(scan.files.items()):
+        if str(scanned.file.path) in postponed:
+            scan.postpone(number)
 
 
-def _relocated(scan: ImportScan) -> list[tuple[Source, Path]]:
+def _relocated_sources(scan: ImportScan) -> list[tuple[Source, Path]]:
     """List the items that have followed their texts, each with its new path."""
     moved = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
     return [(file.source, file.file.path) for file in moved if file.source is not None]
 
 
-def _respelled(request: ImportRequest) -> ImportRequest:
+def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
     """Write each path of a request in its one spelling."""
-    paths = dict.fromkeys(map(str, join_exports([canonical_path(Path(path)) for path in request.paths])))
+    paths = dict.fromkeys(
+        map(str, collapse_export_paths([canonical_path(Path(path)) for path in request.paths]))
+    )
     also = tuple(str(canonical_path(Path(path))) for path in request.also)
     return replace(request, paths=tuple(paths), also=also)
 
 
-def _repeats(note: FileNote, cautions: Sequence[FileNote]) -> bool:
+def _repeats_caution(note: FileNote, cautions: Sequence[FileNote]) -> bool:
     """Tell whether an attached original repeats the warning of its page."""
-    return any(note.note == said.note and Path(note.path).name == Path(said.path).name for said in cautions)
+    return any(
+        note.note == caution.note and Path(note.path).name == Path(caution.path).name for caution in cautions
+    )
 
 
-def _problems(found: Sequence[FoundFile]) -> list[FailedFile]:
-    return [failure(one.path, one.problem) for one in found if one.problem is not None]
+def _walk_failures(found_files: Sequence[FoundFile]) -> list[FailedFile]:
+    return [describe_failure(file.path, file.problem) for file in found_files if file.problem is not None]
 
 
-def _notes(scan: ImportScan, new: dict[int, FilePlan]) -> list[FileNote]:
+def _scan_notices(scan: ImportScan, plans: dict[int, FilePlan]) -> list[FileNote]:
     return [
         FileNote(shown(plan.file.path), note)
-        for number, plan in new.items()
-        for note in scan.files[number].notes
+        for number, plan in plans.items()
+        for note in scan.files[number].notices
     ]
 
 
-def _hidden_parts(scan: ImportScan, number: int, publisher: Publisher) -> list[FileNote]:
+def _hidden_part_warnings(scan: ImportScan, number: int, publisher: Publisher) -> list[FileNote]:
     """Warn of what a document hides, before it is shared."""
     try:
         warnings = publisher.with_media_details(scan.parsed_content(number)).warnings
     except DomainError as error:
         warnings = (error.line(),)
-    path = shown(scan.converted.conversions.on_disk(scan.path(number)))
-    return [FileNote(path, one) for one in warnings if one not in scan.files[number].notes]
+    path = shown(scan.converted.conversions.path_on_disk(scan.path(number)))
+    return [FileNote(path, warning) for warning in warnings if warning not in scan.files[number].notices]
 
 
-def _with_place(scan: ImportScan, new: dict[int, FilePlan]) -> int:
+def _count_with_location(scan: ImportScan, plans: dict[int, FilePlan]) -> int:
     """Count the pictures and films for others that may say where they were taken."""
-    return sum(scan.files[number].has_place and one.audience != PRIVATE for number, one in new.items())
+    return sum(scan.files[number].has_location and plan.audience != PRIVATE for number, plan in plans.items())
 
 
-def _files(new: dict[int, FilePlan], people: PeopleView) -> tuple[PlannedFile, ...]:
+def _describe_planned_files(plans: dict[int, FilePlan], people: PeopleView) -> tuple[PlannedFile, ...]:
     return tuple(
-        PlannedFile(shown(one.file.path), audience_label(people, one.audience), one.reason)
-        for one in new.values()
+        PlannedFile(shown(plan.file.path), audience_label(people, plan.audience), plan.reason)
+        for plan in plans.values()
     )
 
 
-def _not_linked(path: Path, error: DomainError) -> FileNote:
+def _missing_links_note(path: Path, error: DomainError) -> FileNote:
     return FileNote(shown(path), joined("imported, but some links are missing", error.line()))

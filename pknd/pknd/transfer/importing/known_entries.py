@@ -23,7 +23,7 @@ from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get_by_rowid, get_record
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
-from pknd.transfer.importing.converted_exports import Export
+from pknd.transfer.importing.converted_exports import ConvertedExport
 from pknd.transfer.importing.vault_folders import nested_tag
 
 _MAX_COMPARED_TITLES = 50
@@ -37,108 +37,126 @@ class KnownBookmarks:
         self._me = me
         self._by_address: dict[str, Record] | None = None
 
-    def take(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
+    def claim_match(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
         """Find the item of an address, once. It counts as unchanged if the export adds nothing to it."""
         if parsed.kind is not ItemKind.BOOKMARK or parsed.url is None:
             return None
         if self._by_address is None:
-            self._by_address = self._read(db)
+            self._by_address = self._load_bookmarks(db)
         record = self._by_address.pop(parsed.url, None)
         if record is None or not isinstance(record.body, Item):
             return None
-        adds = bool(parsed.text) or not set(parsed.tags) <= set(record.body.tags)
+        adds_content = bool(parsed.text) or not set(parsed.tags) <= set(record.body.tags)
         return Source(
-            replace(file, digest=MERGED_BOOKMARK_DIGEST) if adds else file, record.item_id, record.id
+            replace(file, digest=MERGED_BOOKMARK_DIGEST) if adds_content else file, record.item_id, record.id
         )
 
-    def _read(self, db: sqlite3.Connection) -> dict[str, Record]:
+    def _load_bookmarks(self, db: sqlite3.Connection) -> dict[str, Record]:
         rows = db.execute(
             "SELECT rowid FROM record WHERE author = ? AND kind = ? AND head AND shown"  # noqa: S608
             f" AND {NO_FEED_ENTRY} ORDER BY time",
             (self._me, ItemKind.BOOKMARK.value),
         ).fetchall()
-        held = (get_by_rowid(db, row) for (row,) in rows)
+        bookmarks = (get_by_rowid(db, row) for (row,) in rows)
         return {
-            one.record.body.url: one.record
-            for one in held
-            if one is not None and isinstance(one.record.body, Item) and one.record.body.url is not None
+            bookmark.record.body.url: bookmark.record
+            for bookmark in bookmarks
+            if bookmark is not None
+            and isinstance(bookmark.record.body, Item)
+            and bookmark.record.body.url is not None
         }
 
 
 @value_class
-class _Earlier:
+class _EarlierNote:
     key: str
     title: str
     tags: tuple[str, ...]
     excerpt: str
 
 
-def settle_keys(db: sqlite3.Connection, exports: Sequence[Export]) -> None:
+def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
     """Give notes the keys of the items that they continue, and all others a key that no item has."""
-    for place in {one.place for one in exports if not one.format.has_ids}:
-        earlier, used = _read(db, place)
-        notes = [(one.out, note) for one in exports if one.place == place for note in one.out.written]
-        pairs = [
-            (likeness, -number, other.key)
-            for number, (_, note) in enumerate(notes)
-            for other in _candidates(earlier[_second(note.created)], note)
-            if (likeness := _likeness(note, other)) is not None
+    for export_root in {export.stable_root for export in exports if not export.format.has_ids}:
+        earlier, used_keys = _load_earlier_notes(db, export_root)
+        notes = [
+            (export.output, note)
+            for export in exports
+            if export.stable_root == export_root
+            for note in export.output.written
         ]
-        continued: dict[int, str] = {}
-        free = set(used)
-        for _, negative, key in sorted(pairs, reverse=True):
-            if -negative not in continued and key in free:
-                continued[-negative] = key
-                free.remove(key)
-        for number, (out, note) in enumerate(notes):
-            key = continued.get(number, out.keys[note.path])
-            while number not in continued and key in used:
+        pairs = [
+            (similarity, -number, earlier_note.key)
+            for number, (_, note) in enumerate(notes)
+            for earlier_note in _find_candidates(earlier[_to_seconds(note.created)], note)
+            if (similarity := _similarity(note, earlier_note)) is not None
+        ]
+        matched_keys: dict[int, str] = {}
+        free_keys = set(used_keys)
+        for _, negated_number, key in sorted(pairs, reverse=True):
+            if -negated_number not in matched_keys and key in free_keys:
+                matched_keys[-negated_number] = key
+                free_keys.remove(key)
+        for number, (output, note) in enumerate(notes):
+            key = matched_keys.get(number, output.keys[note.path])
+            while number not in matched_keys and key in used_keys:
                 key = key_of(key, note.path)
-            used.add(key)
-            out.keys[note.path] = key
+            used_keys.add(key)
+            output.keys[note.path] = key
 
 
-def _read(
-    db: sqlite3.Connection, place: Path
-) -> tuple[dict[int | None, dict[str, list[_Earlier]]], set[str]]:
+def _load_earlier_notes(
+    db: sqlite3.Connection, export_root: Path
+) -> tuple[dict[int | None, dict[str, list[_EarlierNote]]], set[str]]:
     """Read the earlier notes of a program by second and title, and their keys."""
-    found: dict[int | None, dict[str, list[_Earlier]]] = defaultdict(dict)
+    notes_by_second: dict[int | None, dict[str, list[_EarlierNote]]] = defaultdict(dict)
     keys = set()
-    for source in sources_below(db, place):
-        held = get_record(db, source.record) or current_version(db, source.item)
-        if source.path.suffix == ".md" and held is not None and isinstance(item := held.record.body, Item):
-            one = _Earlier(source.path.stem, _plain(item.title), item.tags, item.excerpt)
-            found[_second(held.record.dated)].setdefault(one.title, []).append(one)
-            keys.add(one.key)
-    return found, keys
+    for source in sources_below(db, export_root):
+        version = get_record(db, source.record) or current_version(db, source.item)
+        if (
+            source.path.suffix == ".md"
+            and version is not None
+            and isinstance(item := version.record.body, Item)
+        ):
+            earlier_note = _EarlierNote(
+                source.path.stem, _normalise_title(item.title), item.tags, item.excerpt
+            )
+            notes_by_second[_to_seconds(version.record.dated)].setdefault(earlier_note.title, []).append(
+                earlier_note
+            )
+            keys.add(earlier_note.key)
+    return notes_by_second, keys
 
 
-def _candidates(by_title: dict[str, list[_Earlier]], note: NoteFacts) -> list[_Earlier]:
+def _find_candidates(by_title: dict[str, list[_EarlierNote]], note: NoteFacts) -> list[_EarlierNote]:
     if note.created is None or len(by_title) > _MAX_COMPARED_TITLES:
-        return by_title.get(_plain(note.title), [])
-    return [one for same_title in by_title.values() for one in same_title]
+        return by_title.get(_normalise_title(note.title), [])
+    return [earlier_note for same_title in by_title.values() for earlier_note in same_title]
 
 
-def _likeness(note: NoteFacts, other: _Earlier) -> tuple[bool, bool, float] | None:
+def _similarity(note: NoteFacts, earlier_note: _EarlierNote) -> tuple[bool, bool, float] | None:
     """Rank an earlier note; None if it is another note."""
     notebook = nested_tag(note.path.split("/")[:-1])
-    words, before = _words(note.beginning), _words(other.excerpt)
-    shared = len(words & before)
-    same_title, same_notebook = _plain(note.title) == other.title, notebook is None or notebook in other.tags
-    similar = 2 * shared >= min(len(words), len(before)) and (shared > 0 or same_title)
+    words, earlier_words = _word_set(note.beginning), _word_set(earlier_note.excerpt)
+    common_count = len(words & earlier_words)
+    same_title, same_notebook = (
+        _normalise_title(note.title) == earlier_note.title,
+        notebook is None or notebook in earlier_note.tags,
+    )
+    similar = 2 * common_count >= min(len(words), len(earlier_words)) and (common_count > 0 or same_title)
     if same_title + same_notebook + similar < 2:
         return None
-    return same_title, same_notebook, shared / max(len(words | before), 1)
+    return same_title, same_notebook, common_count / max(len(words | earlier_words), 1)
 
 
-def _second(moment: int | None) -> int | None:
-    return None if moment is None else moment // 1000
+def _to_seconds(time_ms: int | None) -> int | None:
+    return None if time_ms is None else time_ms // 1000
 
 
-def _plain(title: str) -> str:
+def _normalise_title(title: str) -> str:
     """Reduce a title to what stays of it when it is cleaned and cut for a record."""
     return " ".join(re.findall(r"\w+", title))[:60]
 
 
-def _words(text: str) -> set[str]:
+def _word_set(text: str) -> set[str]:
     return set(re.findall(r"\w+", text.casefold()))

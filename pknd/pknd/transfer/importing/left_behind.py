@@ -33,125 +33,152 @@ from pknd.storage.store.settings import IGNORED_ITEM
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
-from pknd.transfer.importing.batches import BATCH
+from pknd.transfer.importing.batches import BATCH_FILES
 
 _NOBODY = "nobody"
 """The audience of a file that an import leaves out."""
 
 
-def replaced_versions(
+def find_replaced_versions(
     db: sqlite3.Connection, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> dict[int, StoredRecord]:
     """Find the earlier items that can end: nobody loses them, and they have no edit that their file lacks."""
-    found = {}
+    versions = {}
     for number, plan in plans.items():
         if plan.left is None or plan.source is None or loses_readers(plan.left, plan.audience, people):
             continue
         if name_in(plan.left) is not None and plan.left not in people.circles:
             continue
-        state, came = state_of(db, plan.source.item), get_record(db, plan.source.record)
+        state, file_version = state_of(db, plan.source.item), get_record(db, plan.source.record)
         # Only the owner's notice ends an item.
         heads = load_versions(db, state.heads) if is_own(state, people.me) else []
-        if came is not None and [require_item_body(one).payload for one in heads] == [
-            require_item_body(came).payload
+        if file_version is not None and [require_item_body(head).payload for head in heads] == [
+            require_item_body(file_version).payload
         ]:
-            found[number] = heads[0]
-    return found
+            versions[number] = heads[0]
+    return versions
 
 
-async def leave_notices(
+async def publish_redirects(
     store: Store, publisher: Publisher, replaced: list[tuple[FilePlan, StoredRecord]]
 ) -> AsyncGenerator[Progress, None]:
     """End the earlier items of files whose new items are stored."""
 
-    async def write(at: int) -> None:
-        await publisher.publish(await store.read(partial(_notices, replaced=replaced[at : at + BATCH])))
+    async def write_batch(offset: int) -> None:
+        await publisher.publish(
+            await store.read(partial(_draft_redirects, replaced=replaced[offset : offset + BATCH_FILES]))
+        )
 
-    for at in range(0, len(replaced), BATCH):
-        await retry_on_conflict(partial(write, at))
-        yield Progress(at, len(replaced), "earlier pages")
+    for offset in range(0, len(replaced), BATCH_FILES):
+        await retry_on_conflict(partial(write_batch, offset))
+        yield Progress(offset, len(replaced), "earlier pages")
 
 
-def _notices(db: sqlite3.Connection, replaced: list[tuple[FilePlan, StoredRecord]]) -> list[UnsignedVersion]:
+def _draft_redirects(
+    db: sqlite3.Connection, replaced: list[tuple[FilePlan, StoredRecord]]
+) -> list[UnsignedVersion]:
     return [
-        draft_moved_notice(db, [old], new.item)
-        for plan, old in replaced
-        if (new := source_at(db, plan.file.path))
-        and state_of(db, old.record.item_id).heads == (old.record.id,)
+        draft_moved_notice(db, [old_version], new_source.item)
+        for plan, old_version in replaced
+        if (new_source := source_at(db, plan.file.path))
+        and state_of(db, old_version.record.item_id).heads == (old_version.record.id,)
     ]
 
 
-def left_for(left: LeftItem, people: PeopleView, *, moves: bool = False) -> LeftItem:
+def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool = False) -> LeftItem:
     """Name the audiences as the user can type them, and compare them."""
-    now = PRIVATE if left.now == _NOBODY else left.now
+    new_audience = PRIVATE if left_item.now == _NOBODY else left_item.now
     return replace(
-        left,
-        audience=audience_label(people, left.audience),
-        now=audience_label(people, left.now),
-        widened=widens_audience(left.audience, now, people),
-        too_wide=not moves and widens_audience(now, left.audience, people),
+        left_item,
+        audience=audience_label(people, left_item.audience),
+        now=audience_label(people, left_item.now),
+        widened=widens_audience(left_item.audience, new_audience, people),
+        too_wide=not moves and widens_audience(new_audience, left_item.audience, people),
         moves=moves,
     )
 
 
-def with_too_wide(
+def with_overshared_items(
     db: sqlite3.Connection, summary: ImportSummary, roots: Iterable[str], people: PeopleView
 ) -> ImportSummary:
     """Add the items of earlier imports that too many people still have to a summary."""
-    left = {one.id: one for one in summary.left}
+    left_items = {left_item.id: left_item for left_item in summary.left}
     for root in roots:
-        for one in _left_before(db, canonical_path(Path(root)), people):
-            left.setdefault(one.id, left_for(one, people))
+        for left_item in _earlier_left_items(db, canonical_path(Path(root)), people):
+            left_items.setdefault(left_item.id, describe_left_item(left_item, people))
     secrets = (Path(file.path) for file in summary.ignored if file.secret)
-    for shared in still_shared(db, secrets, people):
-        left.setdefault(shared.id, shared)
-    return replace(summary, left=tuple(left.values()))
+    for shared_item in find_still_shared(db, secrets, people):
+        left_items.setdefault(shared_item.id, shared_item)
+    return replace(summary, left=tuple(left_items.values()))
 
 
-async def tell_too_wide(
+async def report_overshared_items(
     store: Store, summary: ImportSummary, roots: Iterable[str], people: PeopleView
 ) -> ImportSummary:
-    """Complete an import's summary as `with_too_wide` does, and once by files that are left out now."""
+    """Complete an import's summary as `with_overshared_items` does, and once by files that are left out
+    now.
+    """
     paths = [Path(file.path) for file in summary.ignored if file.corrected]
-    untold = await store.read(partial(still_shared, paths=paths, people=people, only_untold=True))
-    if untold and not summary.dry_run:
-        await store.write(partial(note_told, items=untold))
-    summary = replace(summary, left=(*summary.left, *untold))
-    return await store.read(partial(with_too_wide, summary=summary, roots=roots, people=people))
+    unreported = await store.read(
+        partial(find_still_shared, paths=paths, people=people, only_unreported=True)
+    )
+    if unreported and not summary.dry_run:
+        await store.write(partial(mark_reported, items=unreported))
+    summary = replace(summary, left=(*summary.left, *unreported))
+    return await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
 
 
-def note_told(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
-    for left in items:
-        IGNORED_ITEM.of(left.id).put(db, b"")
+def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
+    for left_item in items:
+        IGNORED_ITEM.of(left_item.id).put(db, b"")
 
 
-def _left_before(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
+def _earlier_left_items(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
     for item, path in former_items_below(db, root):
         source = source_at(db, path)
-        was, now = _audience(db, item), None if source is None else _audience(db, source.item)
-        if was is not None and now is not None and _is_too_wide(db, item, was, now, people):
-            yield LeftItem(shown(path), cid_text(item), was, now)
+        old_audience, new_audience = (
+            _item_audience(db, item),
+            None if source is None else _item_audience(db, source.item),
+        )
+        if (
+            old_audience is not None
+            and new_audience is not None
+            and _is_overshared(db, item, old_audience, new_audience, people)
+        ):
+            yield LeftItem(shown(path), cid_text(item), old_audience, new_audience)
 
 
-def _is_too_wide(db: sqlite3.Connection, item: Cid, was: str, now: str, people: PeopleView) -> bool:
-    return widens_audience(now, was, people) if has_head(db, item) else loses_readers(was, now, people)
+def _is_overshared(
+    db: sqlite3.Connection, item: Cid, old_audience: str, new_audience: str, people: PeopleView
+) -> bool:
+    return (
+        widens_audience(new_audience, old_audience, people)
+        if has_head(db, item)
+        else loses_readers(old_audience, new_audience, people)
+    )
 
 
-def still_shared(
-    db: sqlite3.Connection, paths: Iterable[Path], people: PeopleView, *, only_untold: bool = False
+def find_still_shared(
+    db: sqlite3.Connection, paths: Iterable[Path], people: PeopleView, *, only_unreported: bool = False
 ) -> list[LeftItem]:
     """List the items that were shared from some files and folders before imports left these out."""
-    found = []
+    left_items = []
     for path in paths:
-        at = source_at(db, path)
-        for source in [at] if at is not None else sources_below(db, path):
-            was, item = _audience(db, source.item), cid_text(source.item)
-            if was and was != PRIVATE and not (only_untold and IGNORED_ITEM.of(item).exists(db)):
-                found.append(left_for(LeftItem(shown(source.path), item, was, _NOBODY), people))
-    return found
+        file_source = source_at(db, path)
+        for source in [file_source] if file_source is not None else sources_below(db, path):
+            old_audience, item = _item_audience(db, source.item), cid_text(source.item)
+            if (
+                old_audience
+                and old_audience != PRIVATE
+                and not (only_unreported and IGNORED_ITEM.of(item).exists(db))
+            ):
+                left_items.append(
+                    describe_left_item(LeftItem(shown(source.path), item, old_audience, _NOBODY), people)
+                )
+    return left_items
 
 
-def _audience(db: sqlite3.Connection, item: Cid) -> str | None:
+def _item_audience(db: sqlite3.Connection, item: Cid) -> str | None:
     """Return the audience of an item; None if it is not held."""
-    held = current_version(db, item)
-    return None if held is None else held.record.audience or PUBLIC
+    version = current_version(db, item)
+    return None if version is None else version.record.audience or PUBLIC

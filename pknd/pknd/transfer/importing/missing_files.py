@@ -18,41 +18,50 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, paths_of, source_paths_below, sources_below
 
 
-def gone_from(
-    env: Environment, roots: Iterable[Path], found: Iterable[Path], known: AbstractSet[Path]
+def find_missing_files(
+    env: Environment, roots: Iterable[Path], present: Iterable[Path], renamed: AbstractSet[Path]
 ) -> tuple[list[GoneFile], list[FileNote]]:
     """Find items of missing files below `roots`, and word a notice for folders; blocking.
 
-    `found` are the files that are there, `known` those that were recognised under another name. Nothing is
+    `present` are the files that are there, `renamed` those that were recognised under another name. Nothing
+    is
     said of a root that is no folder now. Where one has no files at all, they may be on a volume that is away.
     """
-    lost: list[Source] = []
+    missing_sources: list[Source] = []
     notes: list[FileNote] = []
-    here = set(map(os.fsencode, found))
+    present_paths = set(map(os.fsencode, present))
     for root in dict.fromkeys(roots):
         if not root.is_dir():
             continue
         # Mostly none is missing, and then it is enough to compare the paths.
-        places = env.store.read_blocking(partial(source_paths_below, folder=root))
-        if places <= here:
+        published_paths = env.store.read_blocking(partial(source_paths_below, folder=root))
+        if published_paths <= present_paths:
             continue
-        below = env.store.read_blocking(partial(sources_below, folder=root))
-        missing = [one for one in below if os.fsencode(one.path) not in here and one.path not in known]
-        missing = [one for one in missing if _is_gone(one.path)]
-        if missing and not any(Path(os.fsdecode(path)).is_relative_to(root) for path in here):
-            notes.append(FileNote(shown(root), _EMPTY.format(len(missing))))
+        sources = env.store.read_blocking(partial(sources_below, folder=root))
+        missing = [
+            source
+            for source in sources
+            if os.fsencode(source.path) not in present_paths and source.path not in renamed
+        ]
+        missing = [source for source in missing if _is_missing(source.path)]
+        if missing and not any(Path(os.fsdecode(path)).is_relative_to(root) for path in present_paths):
+            notes.append(FileNote(shown(root), _EMPTY_FOLDER_NOTICE.format(len(missing))))
         else:
-            lost += missing
-    return (env.store.read_blocking(lambda db: _without_a_file(db, lost)) if lost else []), notes
+            missing_sources += missing
+    return (
+        env.store.read_blocking(lambda db: _items_without_files(db, missing_sources))
+        if missing_sources
+        else []
+    ), notes
 
 
-_EMPTY = (
+_EMPTY_FOLDER_NOTICE = (
     "no files are there, and {} were published from it before; they stay in pkn, because the volume of the"
     " files may be away"
 )
 
 
-def _is_gone(path: Path) -> bool:
+def _is_missing(path: Path) -> bool:
     """Tell whether a file is certainly missing; an unreadable folder may still have it."""
     try:
         os.lstat(path)
@@ -63,20 +72,22 @@ def _is_gone(path: Path) -> bool:
     return False
 
 
-def _without_a_file(db: sqlite3.Connection, lost: Sequence[Source]) -> list[GoneFile]:
-    """Select the items of `lost` that have no other file and are not trashed, each once, by the last file."""
-    others = paths_of(db, {one.item for one in lost})
-    last: dict[bytes, tuple[int, Source]] = {}
-    for one in lost:
-        written = time_of(db, one.record)
-        if written is None or not all(_is_gone(path) for path in others[one.item]):
+def _items_without_files(db: sqlite3.Connection, missing_sources: Sequence[Source]) -> list[GoneFile]:
+    """Select the items of `missing_sources` that have no other file and are not trashed, each once, by the
+    last file.
+    """
+    paths_by_item = paths_of(db, {source.item for source in missing_sources})
+    latest: dict[bytes, tuple[int, Source]] = {}
+    for source in missing_sources:
+        written_at = time_of(db, source.record)
+        if written_at is None or not all(_is_missing(path) for path in paths_by_item[source.item]):
             continue
-        if one.item not in last or last[one.item][0] < written:
-            last[one.item] = written, one
-    ordered = sorted((one for _, one in last.values()), key=lambda one: os.fsencode(one.path))
-    states = ((one, state_of(db, one.item)) for one in ordered)
+        if source.item not in latest or latest[source.item][0] < written_at:
+            latest[source.item] = written_at, source
+    ordered = sorted((source for _, source in latest.values()), key=lambda source: os.fsencode(source.path))
+    states = ((source, state_of(db, source.item)) for source in ordered)
     return [
-        GoneFile(shown(one.path), cid_text(one.item), in_circle=state.circle is not None)
-        for one, state in states
+        GoneFile(shown(source.path), cid_text(source.item), in_circle=state.circle is not None)
+        for source, state in states
         if not state.is_trashed
     ]

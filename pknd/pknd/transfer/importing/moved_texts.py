@@ -14,11 +14,11 @@ from pknd.library.sources.files import is_distinctive
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get_record, time_of
 from pknd.storage.store.sources.source_files import Source, source_at, sources_with_content
-from pknd.transfer.importing.file_marks import head_of
+from pknd.transfer.importing.file_hashes import read_file_head
 
-_MIN_KEPT = 0.5
+_MIN_KEPT_FRACTION = 0.5
 """A file that keeps this share of its phrases was edited. Another file with its old text is a backup."""
-_MAX_TWINS = 20
+_MAX_DUPLICATES = 20
 """A content that more items have is a form, and tells nothing."""
 
 
@@ -27,48 +27,48 @@ def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path
 
     `contents` has the digests of the new and changed files. Plain renamings are left to `source_of`.
     """
-    noted = {path: source_at(db, path) for path in contents}
+    stored_sources = {path: source_at(db, path) for path in contents}
     changed = {
         path: content
         for path, content in contents.items()
-        if (source := noted[path]) is None or source.file.content != content
+        if (source := stored_sources[path]) is None or source.file.content != content
     }
-    if not any(noted[path] for path in changed):
+    if not any(stored_sources[path] for path in changed):
         return {}
     pairs = [
         (path, source)
         for path, content in changed.items()
-        for source in _twins(db, content)
-        if source.path in changed or (noted[path] is not None and not os.path.lexists(source.path))
+        for source in _find_duplicates(db, content)
+        if source.path in changed or (stored_sources[path] is not None and not os.path.lexists(source.path))
     ]
     # Of several copies, the file itself comes first, and then one with the same name.
     pairs.sort(key=lambda pair: (not _was_renamed(db, *pair), pair[0].name != pair[1].path.name))
     targets = {path for path, _ in pairs}
     moves: dict[Path, Path] = {}
-    taken: set[Path] = set()
+    claimed_paths: set[Path] = set()
     for path, source in pairs:
-        if path in moves or source.path in taken:
+        if path in moves or source.path in claimed_paths:
             continue
         if source.path in targets or _was_renamed(db, path, source) or not _is_edited(db, files, source):
             moves[path] = source.path
-            taken.add(source.path)
+            claimed_paths.add(source.path)
     return moves
 
 
-def _twins(db: sqlite3.Connection, content: bytes) -> list[Source]:
-    twins = sources_with_content(db, content) if content else []
-    return twins if len(twins) <= (_MAX_TWINS if is_distinctive(content) else 1) else []
+def _find_duplicates(db: sqlite3.Connection, content: bytes) -> list[Source]:
+    duplicates = sources_with_content(db, content) if content else []
+    return duplicates if len(duplicates) <= (_MAX_DUPLICATES if is_distinctive(content) else 1) else []
 
 
 def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
     """Tell a renamed file from a copy: it is older than the file at its old path, and than its version."""
     try:
-        birth, successor = (system.birth_time(name, os.lstat(name)) for name in (path, source.path))
+        birth, successor_birth = (system.birth_time(name, os.lstat(name)) for name in (path, source.path))
     except OSError:
         return False
-    if birth is None or successor is None:
+    if birth is None or successor_birth is None:
         return False
-    return birth < successor and birth // 1_000_000 <= (time_of(db, source.record) or 0)
+    return birth < successor_birth and birth // 1_000_000 <= (time_of(db, source.record) or 0)
 
 
 def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
@@ -77,8 +77,8 @@ def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> boo
     published = None if version is None else parse_stored_text(db, files, version.record)
     if published is None or not published.text:
         return False
-    text = head_of(source.path).decode("utf-8", "replace")
-    before = set(phrases(published.text))
-    if not before:
+    text = read_file_head(source.path).decode("utf-8", "replace")
+    old_phrases = set(phrases(published.text))
+    if not old_phrases:
         return published.text.strip() in text
-    return len(before.intersection(phrases(text))) >= _MIN_KEPT * len(before)
+    return len(old_phrases.intersection(phrases(text))) >= _MIN_KEPT_FRACTION * len(old_phrases)

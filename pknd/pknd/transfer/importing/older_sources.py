@@ -31,10 +31,10 @@ from pknd.storage.store.sources.source_files import (
     update_source_details,
 )
 
-_AT_ONCE = 200
+_SOURCES_PER_BATCH = 200
 
 
-async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
+async def migrate_sources(env: Environment, *, keep_metadata: bool) -> None:
     """Give sources the one spelling of their folder, and note by which content their files are known.
 
     Pictures and films that others got with the place count as changed, unless the user wants that.
@@ -44,63 +44,75 @@ async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
         await store.write(partial(CONVERTS_SINCE.put, value=env.now()))
     if await store.read(SOURCES_MIGRATED.get) is not None:
         return
-    await store.write(_respell)
+    await store.write(_canonicalise_paths)
     while True:
-        known = await store.read(partial(_known, files=store.files, keep_metadata=keep_metadata))
-        if not known:
+        source_files = await store.read(
+            partial(_describe_next_batch, files=store.files, keep_metadata=keep_metadata)
+        )
+        if not source_files:
             break
-        await store.write(partial(update_source_details, files=known))
+        await store.write(partial(update_source_details, files=source_files))
     await store.write(partial(SOURCES_MIGRATED.put, value=b""))
 
 
-def _respell(db: sqlite3.Connection) -> None:
-    spelled: dict[Path, Path] = {}
+def _canonicalise_paths(db: sqlite3.Connection) -> None:
+    canonical_folders: dict[Path, Path] = {}
     for (raw,) in db.execute("SELECT path FROM source").fetchall():
         path = Path(os.fsdecode(raw))
-        folder = spelled.get(path.parent)
+        folder = canonical_folders.get(path.parent)
         if folder is None:
-            folder = spelled[path.parent] = canonical_path(path.parent)
+            folder = canonical_folders[path.parent] = canonical_path(path.parent)
         if folder != path.parent and source_at(db, folder / path.name) is None:
             move_source(db, path, folder / path.name)
 
 
-def _known(db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool) -> list[SourceFile]:
+def _describe_next_batch(
+    db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool
+) -> list[SourceFile]:
     """Describe the files of some sources, each with the digest of the content that was published."""
     return [
-        _described(db, files, one, keep_metadata=keep_metadata)
-        for one in sources_without_content_hash(db, limit=_AT_ONCE)
+        _describe_source(db, files, source, keep_metadata=keep_metadata)
+        for source in sources_without_content_hash(db, limit=_SOURCES_PER_BATCH)
     ]
 
 
-def _described(
+def _describe_source(
     db: sqlite3.Connection, files: BlockFiles, source: Source, *, keep_metadata: bool
 ) -> SourceFile:
-    held = get_record(db, source.record)
-    item = None if held is None else held.record.body
-    if held is None or not isinstance(item, Item) or item.payload is None:
+    version = get_record(db, source.record)
+    item = None if version is None else version.record.body
+    if version is None or not isinstance(item, Item) or item.payload is None:
         return replace(source.file, content=b"")
-    is_medium = item.payload.type.startswith(("image/", "video/"))
-    is_told = is_medium and held.record.audience != PRIVATE and not keep_metadata
-    own = db.execute(
+    is_picture_or_video = item.payload.type.startswith(("image/", "video/"))
+    may_reveal_location = is_picture_or_video and version.record.audience != PRIVATE and not keep_metadata
+    own_file_row = db.execute(
         "SELECT size, mtime_ns FROM own_file WHERE path = ? ORDER BY rowid DESC LIMIT 1",
         (os.fsencode(source.path),),
     ).fetchone()
-    if own is not None:
-        content, has_place = digest_of_stat(*own), is_told and _file_has_traces(source.path)
+    if own_file_row is not None:
+        content, has_location = (
+            digest_of_stat(*own_file_row),
+            may_reveal_location and _has_camera_metadata(source.path),
+        )
     else:
         try:
             data = read_payload(db, files, item.payload)
         except (LookupError, ValueError, OriginalChanged):
             return replace(source.file, content=b"")
-        content, has_place = digest_of_content(data), is_told and has_traces(reader_of(data), len(data))
-    return replace(source.file, content=content, digest=LOCATION_LEAK_DIGEST if has_place else source.digest)
+        content, has_location = (
+            digest_of_content(data),
+            may_reveal_location and has_traces(reader_of(data), len(data)),
+        )
+    return replace(
+        source.file, content=content, digest=LOCATION_LEAK_DIGEST if has_location else source.digest
+    )
 
 
-def _file_has_traces(path: Path) -> bool:
+def _has_camera_metadata(path: Path) -> bool:
     try:
         with open_regular(path) as file:
             descriptor = file.fileno()
             size = os.fstat(descriptor).st_size
-            return has_traces(lambda at, count: system.read_at(descriptor, count, at), size)
+            return has_traces(lambda offset, count: system.read_at(descriptor, count, offset), size)
     except OSError:
         return False

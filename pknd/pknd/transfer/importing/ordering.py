@@ -52,36 +52,36 @@ from pknd.storage.store.sources.source_files import path_of, source_at
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.book_outline import (
     OutlineEntry,
-    Spot,
-    orders,
+    TreeLocation,
+    choose_section_folders,
+    folder_titles,
+    order_by_folder,
     plain_label,
     read_chapters,
-    section_folders,
-    titles,
 )
 from pknd.transfer.importing.front_pages import plan_front_pages
 from pknd.transfer.importing.scan import ImportScan
 
-_CONTENTS = "SUMMARY.md"
-_NAVIGATION = "the navigation"
+_SUMMARY_FILE = "SUMMARY.md"
+_NAVIGATION_LABEL = "the navigation"
 _MAX_UNFILED_PAGES = 15
 """So few pages are taken in at a glance, and folders would only hide them."""
 
-_Plan = tuple[FolderChanges, bytes, tuple[Setting[bytes], ...]]
+_OutlinePlan = tuple[FolderChanges, bytes, tuple[Setting[bytes], ...]]
 """Settings to write, and the note of the applied contents with its keys."""
 
 
-async def order_tree(
+async def apply_navigations(
     env: Environment,
     publisher: Publisher,
     scan: ImportScan,
     roots: Sequence[Path],
-    since: int,
+    started_at: int,
     *,
     makes_folders: bool,
-    batch: bytes | None,
+    batch_id: bytes | None,
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    """Apply the navigations that an import has met below `roots`, after an import that began at `since`.
+    """Apply the navigations that an import has met below `roots`, after an import that began at `started_at`.
 
     With `makes_folders`, the sections of a wiki without folders become folders.
     """
@@ -91,58 +91,67 @@ async def order_tree(
         return (
             item is not None
             and (state := state_of(db, item)).owner == people.me
-            and state.created_at >= since
+            and state.created_at >= started_at
         )
 
-    def plan(db: sqlite3.Connection, file: Path, held: StoredRecord) -> _Plan | None:
-        key = APPLIED_CONTENTS.of(held.record.item_id)
-        new, noted = _chapters(db, store.files, file, held), key.get(db)
-        if not new or (packed := _packed(new)) == noted:
+    def plan_summary(db: sqlite3.Connection, file: Path, version: StoredRecord) -> _OutlinePlan | None:
+        key = APPLIED_CONTENTS.of(version.record.item_id)
+        new, last_applied = _read_outline(db, store.files, file, version), key.get(db)
+        if not new or (packed := _encode_outline(new)) == last_applied:
             return None
-        if (theirs := _colleagues_version(db, held, people.me, since)) is not None:
+        if (colleagues_version := _colleagues_version(db, version, people.me, started_at)) is not None:
             # Their import has applied it, except to the items that this one has made.
-            listed = _chapters(db, store.files, file, theirs)
-            noted = _packed([one._replace(item=None) if is_new(db, one.item) else one for one in listed])
-        old = None if noted is None else _unpacked(noted)
-        return _Planner(db, people, env.now()).plan(held.record.audience, old, new), packed, (key,)
+            their_chapters = _read_outline(db, store.files, file, colleagues_version)
+            last_applied = _encode_outline(
+                [
+                    chapter._replace(item=None) if is_new(db, chapter.item) else chapter
+                    for chapter in their_chapters
+                ]
+            )
+        old = None if last_applied is None else _decode_outline(last_applied)
+        return _OutlinePlanner(db, people, env.now()).plan(version.record.audience, old, new), packed, (key,)
 
-    def plan_site(db: sqlite3.Connection, entries: Sequence[MenuEntry], place: Path) -> _Plan | None:
-        new = [_chapter(db, scan, one, place) for one in entries]
-        if (first := next((one.item for one in new if one.item), None)) is None:
+    def plan_site(
+        db: sqlite3.Connection, entries: Sequence[MenuEntry], stable_path: Path
+    ) -> _OutlinePlan | None:
+        new = [_to_outline_entry(db, scan, entry, stable_path) for entry in entries]
+        if (first := next((chapter.item for chapter in new if chapter.item), None)) is None:
             return None
         # A newer copy may lie in another folder, or begin with another page.
-        keys = APPLIED_NAVIGATION.of(first), APPLIED_NAVIGATION.of(_hash(str(place)))
-        noted = keys[0].get(db) or keys[1].get(db)
-        if (packed := _packed(new)) == noted:
+        keys = APPLIED_NAVIGATION.of(first), APPLIED_NAVIGATION.of(_hash(str(stable_path)))
+        last_applied = keys[0].get(db) or keys[1].get(db)
+        if (packed := _encode_outline(new)) == last_applied:
             return None
-        old = None if noted is None else _unpacked(noted)
-        return _Planner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed, keys
+        old = None if last_applied is None else _decode_outline(last_applied)
+        return _OutlinePlanner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed, keys
 
-    def sections(db: sqlite3.Connection, entries: Sequence[MenuEntry]) -> dict[Cid, str]:
-        chapters = [_chapter(db, scan, one, Path()) for one in entries]
-        new = {one.item for one in chapters if one.item and is_new(db, one.item)}
-        return _Planner(db, people, env.now()).sections(chapters, new) if new else {}
+    def plan_sections(db: sqlite3.Connection, entries: Sequence[MenuEntry]) -> dict[Cid, str]:
+        chapters = [_to_outline_entry(db, scan, entry, Path()) for entry in entries]
+        new_items = {chapter.item for chapter in chapters if chapter.item and is_new(db, chapter.item)}
+        return _OutlinePlanner(db, people, env.now()).plan_sections(chapters, new_items) if new_items else {}
 
-    plans: list[Callable[[sqlite3.Connection], _Plan | None]] = []
+    planners: list[Callable[[sqlite3.Connection], _OutlinePlan | None]] = []
     if roots:
-        plans.append(lambda db: (plan_front_pages(db, scan, people, env.now()), b"", ()))
-    for place, entries in await asyncio.to_thread(_navigations, scan) if roots else ():
-        plans.append(partial(plan_site, entries=entries, place=place))
-        pages = [one.page for one in entries if one.page]
+        planners.append(lambda db: (plan_front_pages(db, scan, people, env.now()), b"", ()))
+    for stable_path, entries in await asyncio.to_thread(_collect_navigations, scan) if roots else ():
+        planners.append(partial(plan_site, entries=entries, stable_path=stable_path))
+        pages = [entry.page for entry in entries if entry.page]
         if makes_folders and len(pages) > _MAX_UNFILED_PAGES and len({page.parent for page in pages}) == 1:
             async with aclosing(
-                move_to_folders(store, publisher, await store.read(partial(sections, entries=entries)), batch)
+                move_to_folders(
+                    store, publisher, await store.read(partial(plan_sections, entries=entries)), batch_id
+                )
             ) as moves:
                 async for move in moves:
                     if isinstance(move, Progress):
                         yield move
-    for file, held in await store.read(partial(_contents_in, roots=roots)):
-        plans.append(partial(plan, file=file, held=held))
-    for work in plans:
-        if (planned := await store.read(work)) is None:
+    for file, version in await store.read(partial(_find_summary_files, roots=roots)):
+        planners.append(partial(plan_summary, file=file, version=version))
+    for planner in planners:
+        if (planned := await store.read(planner)) is None:
             continue
         filing, applied, keys = planned
-        async with aclosing(apply_filing(store, publisher, filing, batch)) as steps:
+        async with aclosing(apply_filing(store, publisher, filing, batch_id)) as steps:
             async for step in steps:
                 yield step
         for key in keys:
@@ -150,181 +159,205 @@ async def order_tree(
 
 
 async def apply_filing(
-    store: Store, publisher: Publisher, filing: FolderChanges, batch: bytes | None
+    store: Store, publisher: Publisher, filing: FolderChanges, batch_id: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    for said in await save_folder_settings(store, publisher, filing.folders):
-        yield FileNote(_NAVIGATION, said)
-    places = {item: replace(one, batch=batch) for item, one in filing.items.items()}
-    async with aclosing(place_items(store, publisher, places)) as steps:
+    for problem in await save_folder_settings(store, publisher, filing.folders):
+        yield FileNote(_NAVIGATION_LABEL, problem)
+    placements = {item: replace(placement, batch=batch_id) for item, placement in filing.items.items()}
+    async with aclosing(place_items(store, publisher, placements)) as steps:
         async for step in steps:
             if isinstance(step, Progress):
                 yield step
             else:
-                yield FileNote(_NAVIGATION, f'"{step.title}" keeps its position: {step.reason}')
+                yield FileNote(_NAVIGATION_LABEL, f'"{step.title}" keeps its position: {step.reason}')
 
 
-class _Planner:
+class _OutlinePlanner:
     def __init__(
-        self, db: sqlite3.Connection, view: PeopleView, now: int, *, hides_labels: bool = False
+        self, db: sqlite3.Connection, people: PeopleView, now: int, *, hides_labels: bool = False
     ) -> None:
         """With `hides_labels`, the label of a page titles no folder in a tree that lacks the page."""
         self._hides_labels = hides_labels
-        self._db, self._view, self._now = db, view, now
+        self._db, self._people, self._now = db, people, now
         self._filing = FolderChanges()
-        self._front = cache(self._front_of)
+        self._front_page = cache(self._find_front_page)
 
     def plan(
         self, audience: str | None, old: Sequence[OutlineEntry] | None, new: Sequence[OutlineEntry]
     ) -> FolderChanges:
         """Plan the settings from contents for `audience`. Without `old` ones, only fill in gaps."""
         # A page whose file has moved has lost its rank, and counts as new.
-        links = {(_hash(one.href), one.item) for one in new}
-        kept = [one if (one.href, one.item) in links else one._replace(item=None) for one in old or ()]
-        for tree, spots in self._spots(new).items():
-            before = orders(kept, spots)
-            for parent, order in orders(new, spots).items():
-                self._rank(tree, parent, None if old is None else before.get(parent, []), order)
+        links = {(_hash(chapter.href), chapter.item) for chapter in new}
+        old_chapters = [
+            chapter if (chapter.href, chapter.item) in links else chapter._replace(item=None)
+            for chapter in old or ()
+        ]
+        for tree, locations in self._locate_items(new).items():
+            old_orders = order_by_folder(old_chapters, locations)
+            for parent, order in order_by_folder(new, locations).items():
+                self._plan_ranks(tree, parent, None if old is None else old_orders.get(parent, []), order)
             # The labels are words of the contents, and get no more readers than those have.
             if tree != OWN_TREE and audience not in (None, tree):
                 continue
-            hashes = titles(kept, spots)
-            told = _told(new, spots) if self._hides_labels else new
-            for path, title in titles(told, spots).items():
-                is_changed = path in hashes and hashes[path] != _hash(title)
+            old_title_hashes = folder_titles(old_chapters, locations)
+            labelled = _without_private_labels(new, locations) if self._hides_labels else new
+            for path, title in folder_titles(labelled, locations).items():
+                is_changed = path in old_title_hashes and old_title_hashes[path] != _hash(title)
                 setting = folder_setting_of(self._db, tree, path)
                 if is_changed or (
-                    path not in hashes
+                    path not in old_title_hashes
                     and not setting.title
                     and not (self._hides_labels and setting.title_time >= 0)
                 ):
                     self._filing.set_folder(tree, path, title=title)
         return self._filing
 
-    def sections(self, chapters: Sequence[OutlineEntry], new: Container[Cid]) -> dict[Cid, str]:
-        found: dict[Cid, str] = {}
-        for spots in self._spots(chapters).values():
-            found |= section_folders(_told(chapters, spots), spots, new)
-        return found
+    def plan_sections(self, chapters: Sequence[OutlineEntry], new_items: Container[Cid]) -> dict[Cid, str]:
+        folder_by_item: dict[Cid, str] = {}
+        for locations in self._locate_items(chapters).values():
+            folder_by_item |= choose_section_folders(
+                _without_private_labels(chapters, locations), locations, new_items
+            )
+        return folder_by_item
 
-    def _spots(self, chapters: Sequence[OutlineEntry]) -> dict[str, dict[Cid, Spot]]:
+    def _locate_items(self, chapters: Sequence[OutlineEntry]) -> dict[str, dict[Cid, TreeLocation]]:
         """Find the listed items in the trees of their circles, or else in the user's own."""
-        found: dict[str, dict[Cid, Spot]] = {}
-        for state in (state_of(self._db, one.item) for one in chapters if one.item is not None):
-            if state.circle in self._view.circles or (
-                state.circle is None and state.creator == self._view.me
+        locations_by_tree: dict[str, dict[Cid, TreeLocation]] = {}
+        for state in (state_of(self._db, chapter.item) for chapter in chapters if chapter.item is not None):
+            if state.circle in self._people.circles or (
+                state.circle is None and state.creator == self._people.me
             ):
                 tree, folder = state.circle or OWN_TREE, state.path or TOP
-                found.setdefault(tree, {})[state.item] = Spot(folder, self._front(tree, folder) == state.item)
-        return found
+                locations_by_tree.setdefault(tree, {})[state.item] = TreeLocation(
+                    folder, self._front_page(tree, folder) == state.item
+                )
+        return locations_by_tree
 
-    def _rank(self, tree: str, parent: str, old: Sequence[EntryKey] | None, new: Sequence[EntryKey]) -> None:
+    def _plan_ranks(
+        self, tree: str, parent: str, old: Sequence[EntryKey] | None, new: Sequence[EntryKey]
+    ) -> None:
         """Put each child whose position has changed after its predecessor in the contents."""
         if old == new:
             return
-        children = self._reader(tree).children(parent)
+        children = self._tree_reader(tree).children(parent)
         ranks = {
-            one.key: one.rank for one in children if not (isinstance(one, trees.FolderEntry) and one.is_front)
+            child.key: child.rank
+            for child in children
+            if not (isinstance(child, trees.FolderEntry) and child.is_front)
         }
         if old is None:
-            same = {key for key in new if ranks.get(key)}
+            unmoved = {key for key in new if ranks.get(key)}
         else:
             blocks = SequenceMatcher(None, old, new, autojunk=False).get_matching_blocks()
-            same = {key for _, at, size in blocks for key in new[at : at + size]}
+            unmoved = {key for _, start, size in blocks for key in new[start : start + size]}
         listed = [key for key in new if key in ranks]
-        moved = {key for key in listed if key not in same and self._may_rank(key)}
+        moved = {key for key in listed if key not in unmoved and self._may_rank(key)}
         staying = [key for key in ranks if key not in moved]
         # A new book goes after the pages that were ordered before it, and its own pages may be among them.
         is_new = old is None or not any(ranks[key] for key in listed if key not in moved)
         predecessor = next((key for key in reversed(staying) if is_new and ranks[key]), None)
-        following: dict[EntryKey | None, list[EntryKey]] = {}
+        successors: dict[EntryKey | None, list[EntryKey]] = {}
         for key in listed:
             if key in moved:
-                following.setdefault(predecessor, []).append(key)
+                successors.setdefault(predecessor, []).append(key)
             elif ranks[key] and not is_new:
                 predecessor = key
-        order = following.get(None, []) + [one for key in staying for one in (key, *following.get(key, ()))]
+        order = successors.get(None, []) + [
+            child_key for key in staying for child_key in (key, *successors.get(key, ()))
+        ]
         self._filing.set_ranks(tree, parent, compute_ranks(order, ranks, moved, self._may_rank) or {})
 
     def _may_rank(self, key: EntryKey) -> bool:
-        return isinstance(key, str) or reason_not_movable(state_of(self._db, key), self._view) is None
+        return isinstance(key, str) or reason_not_movable(state_of(self._db, key), self._people) is None
 
-    def _front_of(self, tree: str, folder: str) -> Cid | None:
-        return front.item if (front := self._reader(tree).front_page(folder)) else None
+    def _find_front_page(self, tree: str, folder: str) -> Cid | None:
+        return front.item if (front := self._tree_reader(tree).front_page(folder)) else None
 
-    def _reader(self, tree: str) -> TreeReader:
-        return whole_tree_reader(self._db, tree, self._view.me, self._now)
+    def _tree_reader(self, tree: str) -> TreeReader:
+        return whole_tree_reader(self._db, tree, self._people.me, self._now)
 
 
-def _told(chapters: Sequence[OutlineEntry], spots: Container[Cid | None]) -> list[OutlineEntry]:
+def _without_private_labels(
+    chapters: Sequence[OutlineEntry], locations: Container[Cid | None]
+) -> list[OutlineEntry]:
     """Blank the labels of the pages that a tree lacks, which may be private."""
-    return [one._replace(label="") if one.href and one.item not in spots else one for one in chapters]
+    return [
+        chapter._replace(label="") if chapter.href and chapter.item not in locations else chapter
+        for chapter in chapters
+    ]
 
 
-def _navigations(scan: ImportScan) -> list[tuple[Path, list[MenuEntry]]]:
+def _collect_navigations(scan: ImportScan) -> list[tuple[Path, list[MenuEntry]]]:
     """List the navigations of sites and exports, each after the path by which it is known; blocking."""
-    found = list(scan.sites.navigations())
+    navigations = list(scan.sites.navigations())
     for export in scan.converted.exports:
-        folder = export.out.folder
+        folder = export.output.folder
         entries = [
             MenuEntry(depth, title, folder / path if path else None)
-            for depth, title, path in export.out.outline
+            for depth, title, path in export.output.outline
         ]
-        if first := next((one.page for one in entries if one.page), None):
-            found.append((scan.converted.place(first), entries))
-    return found
+        if first := next((entry.page for entry in entries if entry.page), None):
+            navigations.append((scan.converted.stable_path(first), entries))
+    return navigations
 
 
-def _chapter(db: sqlite3.Connection, scan: ImportScan, entry: MenuEntry, top: Path) -> OutlineEntry:
+def _to_outline_entry(db: sqlite3.Connection, scan: ImportScan, entry: MenuEntry, top: Path) -> OutlineEntry:
     label = plain_label(entry.label)
     if entry.page is None:
         return OutlineEntry(entry.depth, label)
-    place = scan.converted.place(entry.page)
-    source = source_at(db, place)
+    stable_path = scan.converted.stable_path(entry.page)
+    source = source_at(db, stable_path)
     # An export knows an entry by its key, so its folder tells that it has moved.
-    folder = "" if source is None or place == entry.page else entry.page.parent.name
+    folder = "" if source is None or stable_path == entry.page else entry.page.parent.name
     is_top = entry.page.parent in scan.converted.folders
     return OutlineEntry(
         entry.depth,
         label,
-        f"{str(place).removeprefix(str(top))}/{'' if is_top else folder}",
+        f"{str(stable_path).removeprefix(str(top))}/{'' if is_top else folder}",
         source.item if source else None,
     )
 
 
-def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, StoredRecord]]:
+def _find_summary_files(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, StoredRecord]]:
     """Find the tables of contents below some paths, each in the version that its file has."""
     rows = db.execute(
         f"SELECT DISTINCT source.path, source.record FROM {NAMED_RECORDS}"  # noqa: S608
         " CROSS JOIN source ON source.item = record.item WHERE item_name.name = ? AND head ORDER BY 1",
-        (name_key(_CONTENTS),),
+        (name_key(_SUMMARY_FILE),),
     ).fetchall()
-    found = []
-    for path, version in rows:
-        file, held = Path(os.fsdecode(path)), get_record(db, version)
-        is_contents = held and isinstance(held.record.body, Item) and held.record.body.name == _CONTENTS
-        if held and is_contents and not {file, *file.parents}.isdisjoint(roots):
-            found.append((file, held))
-    return found
+    summaries = []
+    for path, version_id in rows:
+        file, version = Path(os.fsdecode(path)), get_record(db, version_id)
+        is_summary = (
+            version and isinstance(version.record.body, Item) and version.record.body.name == _SUMMARY_FILE
+        )
+        if version and is_summary and not {file, *file.parents}.isdisjoint(roots):
+            summaries.append((file, version))
+    return summaries
 
 
 def _colleagues_version(
-    db: sqlite3.Connection, held: StoredRecord, me: AuthorId, since: int
+    db: sqlite3.Connection, version: StoredRecord, me: AuthorId, started_at: int
 ) -> StoredRecord | None:
     """Find the version that the file had before this import, if a colleague imported it."""
-    line = (held, *load_versions(db, held.record.replaces))
-    earlier = (one for one in line if one.record.author != me or one.record.time < since)
-    imported = (one for one in earlier if body_of(one.record).source)
-    last = max(imported, key=lambda one: one.record.time, default=None)
+    candidates = (version, *load_versions(db, version.record.replaces))
+    earlier = (
+        candidate
+        for candidate in candidates
+        if candidate.record.author != me or candidate.record.time < started_at
+    )
+    imported = (candidate for candidate in earlier if body_of(candidate.record).source)
+    last = max(imported, key=lambda candidate: candidate.record.time, default=None)
     return None if last is None or last.record.author == me else last
 
 
-def _chapters(
-    db: sqlite3.Connection, files: BlockFiles, file: Path, held: StoredRecord
+def _read_outline(
+    db: sqlite3.Connection, files: BlockFiles, file: Path, version: StoredRecord
 ) -> list[OutlineEntry]:
     """Read the contents. Only the items of this machine's files count, whatever else they link to."""
-    if (found := merge_version_texts(db, files, [held])) is None:
+    if (parsed := merge_version_texts(db, files, [version])) is None:
         return []
-    targets = {unquote(href): item for href, item in targets_in(db, held.record, found.text).items()}
+    targets = {unquote(href): item for href, item in targets_in(db, version.record, parsed.text).items()}
 
     def item_at(href: str) -> Cid | None:
         # The links of the version lack files that came later, and the entries of a zip have no paths.
@@ -332,20 +365,23 @@ def _chapters(
         item = targets.get(href) if source is None else source.item
         return item if item is not None and path_of(db, item) is not None else None
 
-    return [one._replace(item=item_at(unquote(one.href))) for one in read_chapters(found.text)]
+    return [chapter._replace(item=item_at(unquote(chapter.href))) for chapter in read_chapters(parsed.text)]
 
 
-def _hash(words: str) -> str:
+def _hash(text: str) -> str:
     """Hash a label or a link for the note of what was applied, since a retraction leaves no words behind."""
-    return words and blake2b(words.encode(errors="replace"), digest_size=8).hexdigest()
+    return text and blake2b(text.encode(errors="replace"), digest_size=8).hexdigest()
 
 
-def _packed(chapters: Sequence[OutlineEntry]) -> bytes:
-    rows = [(one.depth, _hash(one.label), _hash(one.href), (one.item or b"").hex()) for one in chapters]
+def _encode_outline(chapters: Sequence[OutlineEntry]) -> bytes:
+    rows = [
+        (chapter.depth, _hash(chapter.label), _hash(chapter.href), (chapter.item or b"").hex())
+        for chapter in chapters
+    ]
     return json.dumps(rows).encode()
 
 
-def _unpacked(data: bytes) -> list[OutlineEntry]:
+def _decode_outline(data: bytes) -> list[OutlineEntry]:
     return [
         OutlineEntry(depth, label, href, Cid(bytes.fromhex(item)) or None)
         for depth, label, href, item in json.loads(data)

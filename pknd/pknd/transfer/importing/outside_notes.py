@@ -35,19 +35,19 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source
 _MAX_FILES_PER_FOLDER = 20_000
 """Of one folder that is left out; a cache may have millions."""
 _READ_BYTES = 1024 * 1024
-_OF_PROGRAMS = frozenset({*NEVER_TAKEN, "node_modules", "site-packages"})
-_OF_SYSTEMS = re.compile(
+_PROGRAM_FOLDERS = frozenset({*NEVER_TAKEN, "node_modules", "site-packages"})
+_SYSTEM_FOLDERS = re.compile(
     r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
     r"|(?-i:\.Trash.*)|\.(?:\w+-V100|fseventsd|TemporaryItems)"
 )
 """Folders that the system keeps closed. Files would wait for them for ever."""
 
 
-def shown_before(
+def find_published_embeds(
     db: sqlite3.Connection,
     files: BlockFiles,
     notes: Iterable[Source],
-    names: FileNameIndex,
+    name_index: FileNameIndex,
     is_wanted: Callable[[int, Source], bool],
     errors: list[OSError],
 ) -> Iterator[tuple[int, str]]:
@@ -55,15 +55,22 @@ def shown_before(
     for note in notes:
         if not note.path.name.lower().endswith(NOTE_SUFFIXES):
             continue
-        parsed, audience = _as_published(db, files, note, errors), audience_of_source(db, note)
+        parsed, audience = _read_as_published(db, files, note, errors), audience_of_source(db, note)
         if parsed is None or audience is None:
             continue
-        for hrefs, readers in ((hrefs_of(parsed), audience), (private_hrefs(parsed, audience), PRIVATE)):
-            found = {names.find(href, str(note.path)) for href in hrefs}
-            yield from ((one, readers) for one in found if one is not None and is_wanted(one, note))
+        for hrefs, link_audience in (
+            (hrefs_of(parsed), audience),
+            (private_hrefs(parsed, audience), PRIVATE),
+        ):
+            numbers = {name_index.find(href, str(note.path)) for href in hrefs}
+            yield from (
+                (number, link_audience)
+                for number in numbers
+                if number is not None and is_wanted(number, note)
+            )
 
 
-def _as_published(
+def _read_as_published(
     db: sqlite3.Connection, files: BlockFiles, note: Source, errors: list[OSError]
 ) -> ParsedContent | None:
     """Read a note as it was published: from its file, or from the store if the file has changed."""
@@ -74,43 +81,45 @@ def _as_published(
             return parsed
     except (DomainError, OSError) as error:
         cause = cause_of(error, note.path)
-    held = get_record(db, note.record)
-    stored = None if held is None else parse_stored_text(db, files, held.record)
+    version = get_record(db, note.record)
+    stored = None if version is None else parse_stored_text(db, files, version.record)
     if stored is None and cause:
         errors.append(cause)
     return stored
 
 
-def links_of_left_out(
+def links_in_left_out_notes(
     left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
 ) -> Iterator[tuple[Path, str]]:
     """Yield each link of ignored and failed notes, after the path of its note; blocking."""
-    ignored = (islice(_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.ignored)
+    ignored = (
+        islice(_walk_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.ignored
+    )
     for path in chain(failed, chain.from_iterable(ignored)):
         if path.name.lower().endswith(MARKUP_SUFFIXES):
             try:
-                yield from ((path, href) for href in possible_links(_text(path)))
+                yield from ((path, href) for href in possible_links(_read_text(path)))
             except OSError as error:
                 errors.append(error)
         elif path.stem.lower().endswith(MARKUP_SUFFIXES) and clutter_file(path.name) == PLACEHOLDER:
             errors.append(read_error(path, "it is only in the cloud"))
 
 
-def _files(top: Path, errors: list[OSError]) -> Iterator[Path]:
-    def note_error(error: OSError) -> None:
+def _walk_files(top: Path, errors: list[OSError]) -> Iterator[Path]:
+    def on_error(error: OSError) -> None:
         names = Path(error.filename).relative_to(top.parent).parts
-        is_closed = is_foreign(error) or any(map(_OF_SYSTEMS.fullmatch, names))
-        if not (is_closed or isinstance(error, FileNotFoundError | NotADirectoryError)):
+        is_off_limits = is_foreign(error) or any(map(_SYSTEM_FOLDERS.fullmatch, names))
+        if not (is_off_limits or isinstance(error, FileNotFoundError | NotADirectoryError)):
             errors.append(error)
 
     yield top
-    if top.name not in _OF_PROGRAMS and not os.path.isfile(top):  # noqa: PTH113 - this one never raises
-        for folder, folders, names in os.walk(top, onerror=note_error):
-            folders[:] = [name for name in folders if name not in _OF_PROGRAMS]
+    if top.name not in _PROGRAM_FOLDERS and not os.path.isfile(top):  # noqa: PTH113 - this one never raises
+        for folder, folders, names in os.walk(top, onerror=on_error):
+            folders[:] = [name for name in folders if name not in _PROGRAM_FOLDERS]
             yield from (Path(folder, name) for name in names)
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     with unless_absent(path):
         if path.is_file():
             with open_regular(path) as file:

@@ -27,24 +27,24 @@ from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
-_ABSENT = "its page was deleted or moved, or has not arrived here"
-_NO_BASE = "the export lacks its file .pkn-export.json, which says what you changed"
+_PAGE_MISSING = "its page was deleted or moved, or has not arrived here"
+_NO_BASE_VERSION = "the export lacks its file .pkn-export.json, which says what you changed"
 _NEWER_TEAM_VERSION = "the team has a newer version, and two files cannot be merged"
-_LOCKED = "you may not edit its page"
+_NOT_EDITABLE = "you may not edit its page"
 
 
 @value_class
-class Return:
+class TeamPageMatch:
     """The item that a file continues, and the reason if the file is left out."""
 
     source: Source | None = None
-    obstacle: str = ""
-    checked: tuple[Precondition, ...] = ()
+    skip_reason: str = ""
+    preconditions: tuple[Precondition, ...] = ()
     """While these hold, the file has no words that were erased since its export."""
 
 
 @value_class
-class ReturningFile:
+class ReimportedFile:
     """With `again` the user has checked the file, and wants it in spite of an obstacle."""
 
     path: Path
@@ -53,48 +53,70 @@ class ReturningFile:
     origin: NotedFile | None
     again: bool
 
-    def find(
+    def match_page(
         self,
         db: sqlite3.Connection,
         files: BlockFiles,
         file: SourceFile,
         parsed: ParsedContent,
-        noted: Source | None,
+        stored_source: Source | None,
         people: PeopleView,
-    ) -> Return | None:
+    ) -> TeamPageMatch | None:
         """Find the version that the file is an edit of. None: it is, or becomes, an item of its own."""
         item = item_id_in_link(f"pkn:{self.item}")
         state = state_of(db, item) if item else None
         if state is None or state.circle != self.team or state.ended or not state.heads:
-            is_own_item = self.again or (noted is not None and noted.item != item)
+            is_own_item = self.again or (stored_source is not None and stored_source.item != item)
             return (
-                None if is_own_item else Return(obstacle=ENDED_NOTICE if state and state.ended else _ABSENT)
+                None
+                if is_own_item
+                else TeamPageMatch(skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING)
             )
-        noted = noted if noted and noted.item == item else None
-        alike = link_to_existing_item(db, state, file, parsed)
-        if is_untouched(self.path, self.origin, parsed) or (not self.origin and alike.digest):
-            return Return(Source(file, state.item, state.heads[0]))
-        if noted and noted.digest == file.digest:
-            return Return(noted)
+        stored_source = stored_source if stored_source and stored_source.item == item else None
+        matched_source = link_to_existing_item(db, state, file, parsed)
+        if is_unchanged_since_export(self.path, self.origin, parsed) or (
+            not self.origin and matched_source.digest
+        ):
+            return TeamPageMatch(Source(file, state.item, state.heads[0]))
+        if stored_source and stored_source.digest == file.digest:
+            return TeamPageMatch(stored_source)
         if not may_edit(state, people):
-            return Return(alike, _LOCKED)
-        held = {cid_text(one.record.id): one.record for one in stored_versions(db, state.item) if one.shown}
-        if (base := held.get((self.origin and self.origin.version) or "")) is None:
-            obstacle = _NO_BASE if not self.origin else ERASED_NOTICE if state.max_level else _ABSENT
-            return Return(alike, "" if self.again else obstacle)
-        history = VersionHistory(held.values())
-        if noted and base.id in (past := history.upto([noted.record])):
+            return TeamPageMatch(matched_source, _NOT_EDITABLE)
+        records_by_id = {
+            cid_text(version.record.id): version.record
+            for version in stored_versions(db, state.item)
+            if version.shown
+        }
+        if (base := records_by_id.get((self.origin and self.origin.version) or "")) is None:
+            skip_reason = (
+                _NO_BASE_VERSION if not self.origin else ERASED_NOTICE if state.max_level else _PAGE_MISSING
+            )
+            return TeamPageMatch(matched_source, "" if self.again else skip_reason)
+        history = VersionHistory(records_by_id.values())
+        if stored_source and base.id in (ancestor_ids := history.upto([stored_source.record])):
             # The user's earlier imports of this file are replaced. That must not cost an edit between them.
-            since = [held.get(cid_text(cid)) for cid in set(past) - set(history.upto([base.id]))]
-            if since and all(one and one.author == people.me and body_of(one).source for one in since):
-                last = held[cid_text(noted.record)]
-                texts = (parse_stored_text(db, files, base), parse_stored_text(db, files, last), parsed)
-                base = last if _builds_on(*((one and one.text) or "" for one in texts)) else base
+            later_records = [
+                records_by_id.get(cid_text(cid)) for cid in set(ancestor_ids) - set(history.upto([base.id]))
+            ]
+            if later_records and all(
+                record and record.author == people.me and body_of(record).source for record in later_records
+            ):
+                last_import = records_by_id[cid_text(stored_source.record)]
+                texts = (
+                    parse_stored_text(db, files, base),
+                    parse_stored_text(db, files, last_import),
+                    parsed,
+                )
+                base = (
+                    last_import
+                    if _builds_on(*((content and content.text) or "" for content in texts))
+                    else base
+                )
         text = parse_stored_text(db, files, base)
-        before = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
+        base_file = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
         has_newer_version = parsed.text is None and base.id not in state.heads and not self.again
-        return Return(
-            Source(before, state.item, base.id),
+        return TeamPageMatch(
+            Source(base_file, state.item, base.id),
             _NEWER_TEAM_VERSION * has_newer_version,
             (not_ended_or_erased(state, base.id),),
         )
@@ -107,12 +129,15 @@ def _builds_on(exported: str, imported: str, text: str) -> bool:
     return changed.isdisjoint(text.splitlines()) if merged is None else merged.split() == text.split()
 
 
-def is_untouched(path: Path, origin: NotedFile | None, parsed: ParsedContent) -> bool:
+def is_unchanged_since_export(path: Path, origin: NotedFile | None, parsed: ParsedContent) -> bool:
     if origin is None:
         return False
     with path.open("rb") as file:
         if file_digest(file, "sha256").hexdigest() == origin.digest:
             return True
     # Windows and git may have changed the ends of lines.
-    plain = path.read_bytes().replace(b"\r\n", b"\n") if parsed.text and parsed.data else None
-    return plain is not None and sha256(plain.removeprefix(BOM_UTF8)).hexdigest() == origin.digest
+    with_unix_newlines = path.read_bytes().replace(b"\r\n", b"\n") if parsed.text and parsed.data else None
+    return (
+        with_unix_newlines is not None
+        and sha256(with_unix_newlines.removeprefix(BOM_UTF8)).hexdigest() == origin.digest
+    )

@@ -24,69 +24,83 @@ from pknd.library.sources.files import digest_of_content
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, sources_below
-from pknd.transfer.importing.converted_exports import Export
+from pknd.transfer.importing.converted_exports import ConvertedExport
 
-_RELEASED = ""
+_LEGACY_ARCHIVE = ""
 """The archive of keys that name none. Its other entries are unknown."""
 _HASH_CHARS = 8
 _BEGINNING_CHARS = 2000
-_NOTES = (*NOTE_SUFFIXES, ".mediawiki")
+_PAGE_SUFFIXES = (*NOTE_SUFFIXES, ".mediawiki")
 
 
-def settle_archives(db: sqlite3.Connection, exports: Sequence[Export]) -> None:
+def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
     """Put the archive into the keys of its entries: "family-archive-entry"."""
-    given: set[str] = set()
+    assigned_keys: set[str] = set()
     for export in exports:
-        if export.out.family is None:
+        if export.output.family is None:
             continue
-        keys, family = export.out.keys, key_of(export.out.family)[:_HASH_CHARS]
-        own, here = set(keys.values()), f"{family}-{key_of(str(export.file.parent))[:_HASH_CHARS]}"
+        keys, family = export.output.keys, key_of(export.output.family)[:_HASH_CHARS]
+        entry_keys, folder_prefix = (
+            set(keys.values()),
+            f"{family}-{key_of(str(export.file.parent))[:_HASH_CHARS]}",
+        )
         earlier = defaultdict[str, dict[str, Source]](dict)
-        for source in sources_below(db, export.place):
+        for source in sources_below(db, export.stable_root):
             archive, _, key = source.path.stem.rpartition("-")
-            if archive.startswith(family) or (archive == _RELEASED and key in own):
+            if archive.startswith(family) or (archive == _LEGACY_ARCHIVE and key in entry_keys):
                 notes = earlier[archive]
-                if source.path.suffix in _NOTES:
+                if source.path.suffix in _PAGE_SUFFIXES:
                     notes[key] = source
-        judge = _Judge(db, export)
+        matcher = _ArchiveMatcher(db, export)
         scores = [
-            (score, archive.startswith(here), archive)
+            (score, archive.startswith(folder_prefix), archive)
             for archive, notes in earlier.items()
-            if (score := judge.likeness(notes, is_near=archive == _RELEASED or archive.startswith(here)))
+            if (
+                score := matcher.similarity(
+                    notes, is_same_folder=archive == _LEGACY_ARCHIVE or archive.startswith(folder_prefix)
+                )
+            )
         ]
-        unused = (name for number in count() if (name := f"{here}{number}") not in earlier)
-        for names in ([one[2] for one in sorted(scores, reverse=True)], unused):
-            free = (name for name in names if given.isdisjoint(_key(name, key) for key in own))
+        unused = (name for number in count() if (name := f"{folder_prefix}{number}") not in earlier)
+        for names in ([scored[2] for scored in sorted(scores, reverse=True)], unused):
+            free = (
+                name for name in names if assigned_keys.isdisjoint(_join_key(name, key) for key in entry_keys)
+            )
             if (chosen := next(free, None)) is not None:
-                keys.update({path: _key(chosen, key) for path, key in keys.items()})
-                given.update(keys.values())
+                keys.update({path: _join_key(chosen, key) for path, key in keys.items()})
+                assigned_keys.update(keys.values())
                 break
 
 
-def _key(archive: str, key: str) -> str:
+def _join_key(archive: str, key: str) -> str:
     return f"{archive}-{key}" if archive else key
 
 
-class _Judge:
-    def __init__(self, db: sqlite3.Connection, export: Export) -> None:
+class _ArchiveMatcher:
+    def __init__(self, db: sqlite3.Connection, export: ConvertedExport) -> None:
         self._db, self._export = db, export
-        self._notes = {key: path for path, key in export.out.keys.items() if path.lower().endswith(_NOTES)}
-        self._read = cache(self._facts)
+        self._notes = {
+            key: path for path, key in export.output.keys.items() if path.lower().endswith(_PAGE_SUFFIXES)
+        }
+        self._note_facts = cache(self._read_note_facts)
 
-    def likeness(self, earlier: Mapping[str, Source], *, is_near: bool) -> float:
+    def similarity(self, earlier: Mapping[str, Source], *, is_same_folder: bool) -> float:
         """Count the notes that speak for one archive; 0 if more speak against it.
 
-        `is_near`: the earlier archive lay in the same folder.
+        `is_same_folder`: the earlier archive lay in the same folder.
         """
-        missing = {one.file.content for key, one in earlier.items() if key not in self._notes}
+        missing = {source.file.content for key, source in earlier.items() if key not in self._notes}
         is_wiki = self._export.format.is_wiki
-        same = similar = unlike = renamed = titled = rewritten = 0
+        same = similar = different = renamed = same_titles = rewritten = 0
         for key, path in self._notes.items():
             if key not in earlier:
-                renamed += bool(missing) and self._read(path)[0] in missing
+                renamed += bool(missing) and self._note_facts(path)[0] in missing
                 continue
-            (content, title, words), (old_title, old_words) = self._read(path), self._earlier(earlier[key])
-            titled += title == old_title
+            (content, title, words), (old_title, old_words) = (
+                self._note_facts(path),
+                self._stored_note_facts(earlier[key]),
+            )
+            same_titles += title == old_title
             if content == earlier[key].file.content and (words or title == old_title):
                 same += 1
             # Notes from one template have most words in common. A wiki's ids outlast a new title.
@@ -95,35 +109,35 @@ class _Judge:
             ):
                 similar += 1
             else:
-                unlike += 1
+                different += 1
                 rewritten += title == old_title
-        both = same + similar + unlike
+        common = same + similar + different
         if is_wiki:
             # An export may have any part of a wiki, so missing pages say nothing.
-            if not (titled or same) and both > is_near:
+            if not (same_titles or same) and common > is_same_folder:
                 return 0
             # Two sites may each have a page "Home".
-            alike = same + similar + rewritten / 2
-            return alike + 0.1 if alike >= unlike - rewritten else 0
-        replaced = max(0, min(len(earlier), len(self._notes)) - both - renamed)
-        if not same + renamed and (replaced or not is_near):
+            matching = same + similar + rewritten / 2
+            return matching + 0.1 if matching >= different - rewritten else 0
+        replaced = max(0, min(len(earlier), len(self._notes)) - common - renamed)
+        if not same + renamed and (replaced or not is_same_folder):
             return 0
-        alike = same + renamed + similar
-        return alike if alike >= unlike + replaced * (1 if is_near else 3) else 0
+        matching = same + renamed + similar
+        return matching if matching >= different + replaced * (1 if is_same_folder else 3) else 0
 
-    def _facts(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
+    def _read_note_facts(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
         with suppress(DomainError):
-            parsed: ParsedContent = capture_file(self._export.out.folder / path)
-            words = _words((parsed.text or "")[:_BEGINNING_CHARS]) - _words(parsed.title)
+            parsed: ParsedContent = capture_file(self._export.output.folder / path)
+            words = _word_set((parsed.text or "")[:_BEGINNING_CHARS]) - _word_set(parsed.title)
             return parsed.data and digest_of_content(parsed.data), parsed.title, words
         return None, "", frozenset()
 
-    def _earlier(self, source: Source) -> tuple[str, frozenset[str]]:
-        held = get_record(self._db, source.record) or current_version(self._db, source.item)
-        if held is None or not isinstance(item := held.record.body, Item):
+    def _stored_note_facts(self, source: Source) -> tuple[str, frozenset[str]]:
+        version = get_record(self._db, source.record) or current_version(self._db, source.item)
+        if version is None or not isinstance(item := version.record.body, Item):
             return "", frozenset()
-        return item.title, _words(item.excerpt) - _words(item.title)
+        return item.title, _word_set(item.excerpt) - _word_set(item.title)
 
 
-def _words(text: str) -> frozenset[str]:
+def _word_set(text: str) -> frozenset[str]:
     return frozenset(re.findall(r"\w+", text.casefold()))

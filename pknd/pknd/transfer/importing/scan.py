@@ -68,19 +68,19 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_items_outside
+from pknd.transfer.importing.content_cache import ContentCache
 from pknd.transfer.importing.converted_exports import ConvertedExports
-from pknd.transfer.importing.file_marks import head_of
+from pknd.transfer.importing.file_hashes import read_file_head
 from pknd.transfer.importing.former_addresses import FormerAddresses
-from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_entries import KnownBookmarks
 from pknd.transfer.importing.moved_texts import find_moves
-from pknd.transfer.importing.outside_notes import links_of_left_out, shown_before
-from pknd.transfer.importing.returning_files import Return
-from pknd.transfer.importing.sites import SCAFFOLDING, Sites
+from pknd.transfer.importing.outside_notes import find_published_embeds, links_in_left_out_notes
+from pknd.transfer.importing.returning_files import TeamPageMatch
+from pknd.transfer.importing.sites import SCAFFOLDING, SiteFinder
 from pknd.transfer.importing.team_files import TeamFiles
 from pknd.transfer.importing.vault_folders import VaultFolders
 
-_PLAIN_TEXT = ".txt"
+_PLAIN_TEXT_SUFFIX = ".txt"
 _UNLINKED = OmissionKind(
     "file of an export that no page links",
     "files of an export that no page links",
@@ -97,25 +97,28 @@ MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 @dataclass(slots=True)
 class ScannedFile:
-    """File that was read. `source` is the item that it was published as, for the audience `before`. `links`
-    are numbers of files and ids of items, in order. `is_shown`: a picture or an attachment, whose audience is
-    that of the notes that show it. `has_place`: it may say where it was taken, also when it is cleaned."""
+    """File that was read. `source` is the item that it was published as, for the audience `old_audience`.
+
+    `links`
+    are numbers of files and ids of items, in order. `is_attachment`: a picture or an attachment, whose
+    audience is
+    that of the notes that show it. `has_location`: it may say where it was taken, also when it is cleaned."""
 
     number: int
     file: SourceFile
     size: int
-    readers: AudienceRules
+    rules: AudienceRules
     source: Source | None = None
-    noted: Source | None = None  # as in `plan_file`
-    before: str | None = None
+    stored_source: Source | None = None  # as in `plan_file`
+    old_audience: str | None = None
     links: tuple[int | Cid, ...] = ()
     targets: tuple[tuple[str, int | Cid | None], ...] = ()
     """Each link as it is written, and its target."""
-    notes: tuple[str, ...] = ()
-    is_file: bool = False
+    notices: tuple[str, ...] = ()
+    stays_file: bool = False
     """It stays a file, and becomes no page."""
-    is_shown: bool = False
-    has_place: bool = False
+    is_attachment: bool = False
+    has_location: bool = False
     needs_link: bool = False
     """It is a file of an export, and stays private unless a page shows or links it."""
     is_shared_archive: bool = False
@@ -129,431 +132,475 @@ class ScannedFile:
     is_kept_back: bool = False
     """It was kept back before, and waits for a yes."""
     is_blank: bool = False
-    returns: Return | None = None
+    team_match: TeamPageMatch | None = None
 
 
 @dataclass(slots=True)
 class ImportScan:
     """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
-    mean files that were published before from below `roots`. `Chosen` explains `keeps`, `renamed`
-    and `doubted`."""
+    mean files that were published before from below `roots`. `Chosen` explains `keeps_audience`, `renamed`
+    and `maybe_renamed`."""
 
-    asked: str | None
-    default: str
-    names: FileNameIndex
+    requested_audience: str | None
+    default_audience: str
+    name_index: FileNameIndex
     roots: Sequence[Path] = ()
     files: dict[int, ScannedFile] = field(default_factory=dict)
     items: dict[int, Cid] = field(default_factory=dict)
     failed: list[FailedFile] = field(default_factory=list)
-    returned: ExistingItemMatcher | None = None
+    item_matcher: ExistingItemMatcher | None = None
     people: PeopleView | None = None
     """The people and circles that files may name as their audience."""
-    typed: frozenset[Path] = frozenset()
+    named_paths: frozenset[Path] = frozenset()
     """The files and folders that the user named."""
-    sites: Sites = field(default_factory=Sites)
-    teams: TeamFiles = field(default_factory=TeamFiles)
-    keeps: bool = False
-    widen: bool | None = None
-    saved: SavedFiles | None = None
+    sites: SiteFinder = field(default_factory=SiteFinder)
+    team_files: TeamFiles = field(default_factory=TeamFiles)
+    keeps_audience: bool = False
+    may_widen: bool | None = None
+    saved_files: SavedFiles | None = None
     retracted: FingerprintIndex[bool] | None = None
     """Texts of retracted files; None if the user wants those files again."""
     withdrawn: Container[tuple[str | None, str]] = ()
     """Names and titles of the items that an upload must not give back to their earlier readers."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
-    doubted: Container[Path] = ()
+    maybe_renamed: Container[Path] = ()
     moves: dict[Path, Path] = field(default_factory=dict)
     """Earlier paths of texts whose old or new path is taken."""
     is_followed: bool = False
     bookmarks: KnownBookmarks | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
-    folders: VaultFolders = field(default_factory=VaultFolders)
-    kept: KeptContents = field(default_factory=KeptContents)
+    vault_folders: VaultFolders = field(default_factory=VaultFolders)
+    content_cache: ContentCache = field(default_factory=ContentCache)
     linked: set[int | Cid] = field(default_factory=set)
     """Both ends of all links. New items of other files are not noted in `items`."""
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
-    _taken: set[Path] = field(default_factory=set)
+    _claimed_paths: set[Path] = field(default_factory=set)
     _vacated: set[Path] = field(default_factory=set)
     """Paths whose items have gone with their texts."""
     _conflicted: set[Path] = field(default_factory=set)
-    _awaited: dict[int, Path] = field(default_factory=dict)
+    _awaiting_merge: dict[int, Path] = field(default_factory=dict)
     """Attachments, each with a note in conflict that shows it."""
-    _readers: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
+    _interned_rules: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
     """Most files have the same ones, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
-    _shown_elsewhere: dict[int, set[str]] = field(default_factory=dict)
-    _lost: dict[int, DomainError] = field(default_factory=dict)
+    _outside_audiences: dict[int, set[str]] = field(default_factory=dict)
+    _reread_errors: dict[int, DomainError] = field(default_factory=dict)
     """Errors of second readings. They last, since the plan has skipped a check of such a file."""
-    _unread: list[OSError] = field(default_factory=list)
+    _read_errors: list[OSError] = field(default_factory=list)
     """Failed reads that hide which files a note shows, or to whom."""
 
     def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
-        self._read(db, files, paths, {})
+        self._read_files(db, files, paths, {})
 
-    def follow_texts(self, db: sqlite3.Connection, files: BlockFiles, earlier: Mapping[Path, Path]) -> None:
-        """Let items follow their texts, once all files are read. `earlier` moves are known from a scan."""
-        if not (earlier or any(file.noted for file in self.files.values())):
+    def detect_moved_texts(
+        self, db: sqlite3.Connection, files: BlockFiles, known_moves: Mapping[Path, Path]
+    ) -> None:
+        """Let items follow their texts, once all files are read.
+
+        `known_moves` moves are known from a scan.
+        """
+        if not (known_moves or any(file.stored_source for file in self.files.values())):
             return
         numbers = {file.file.path: number for number, file in self.files.items() if self.is_on_disk(file)}
         changed = {
             path: file.file.content or b""
             for path, number in numbers.items()
-            if (file := self.files[number]).noted is None or file.noted.file.content != file.file.content
+            if (file := self.files[number]).stored_source is None
+            or file.stored_source.file.content != file.file.content
         }
-        if not (earlier or any(self.files[numbers[path]].noted for path in changed)):
+        if not (known_moves or any(self.files[numbers[path]].stored_source for path in changed)):
             return
         self.moves = find_moves(db, files, changed)
         self._vacated = set(self.moves.values())
-        for path, old in earlier.items():
-            if path in changed and path not in self.moves and old not in self._vacated:
-                self.moves[path] = old
-                self._vacated.add(old)
-        again = {}
+        for path, old_path in known_moves.items():
+            if path in changed and path not in self.moves and old_path not in self._vacated:
+                self.moves[path] = old_path
+                self._vacated.add(old_path)
+        to_reread = {}
         for path, number in numbers.items():
             source = self.files[number].source
             if path in self.moves or (source is not None and source.path in self._vacated):
-                again[path] = number
-                self.leave(number)
+                to_reread[path] = number
+                self.postpone(number)
                 self.items.pop(number, None)
                 self._hidden_hrefs.pop(number, None)
-        self._taken |= self._vacated
-        self._read(db, files, again, again)
+        self._claimed_paths |= self._vacated
+        self._read_files(db, files, to_reread, to_reread)
 
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell the user's own files from uploads and entries of exports."""
         path = file.file.path
-        is_entry = str(path) != self.names.paths[file.number] or path.is_relative_to(EXPORTS_ROOT)
-        return not (is_entry or file.returns or is_uploaded(path) or path in self.teams.listed)
+        is_entry = str(path) != self.name_index.paths[file.number] or path.is_relative_to(EXPORTS_ROOT)
+        return not (is_entry or file.team_match or is_uploaded(path) or path in self.team_files.by_path)
 
-    def _read(
+    def _read_files(
         self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
     ) -> None:
-        known = has_sources(db)
-        waiting = deque(paths)
-        while waiting:
-            path = waiting.popleft()
-            if self.sites.holds_back(path) and source_at(db, self.converted.place(path)) is None:
-                self.sites.held.add(path)
+        has_any_source = has_sources(db)
+        pending = deque(paths)
+        while pending:
+            path = pending.popleft()
+            if (
+                self.sites.is_unused_scaffolding(path)
+                and source_at(db, self.converted.stable_path(path)) is None
+            ):
+                self.sites.unlinked_scaffolding.add(path)
                 continue
-            if path not in numbers and self.sites.is_repeated(path):
+            if path not in numbers and self.sites.check_repeated_read(path):
                 continue
-            number = numbers[path] if path in numbers else self.names.add(str(path))
+            number = numbers[path] if path in numbers else self.name_index.add(str(path))
             try:
                 parsed = self._capture(path)
-                choose_audience(None, parsed.audience, self.default)
-                place = self.converted.place(path)
-                file = snapshot_file(place, parsed, aliases_of(parsed))
+                choose_audience(None, parsed.audience, self.default_audience)
+                stable_path = self.converted.stable_path(path)
+                file = snapshot_file(stable_path, parsed, aliases_of(parsed))
                 hrefs = hrefs_of(parsed)
-                waiting += self.sites.brought_by(path, hrefs) if hrefs else ()
+                pending += self.sites.find_linked_extras(path, hrefs) if hrefs else ()
             except (DomainError, OSError) as error:
                 self.failed.append(
-                    failure(path, unreadable(path, error) if isinstance(error, OSError) else error)
+                    describe_failure(path, unreadable(path, error) if isinstance(error, OSError) else error)
                 )
-                self._note_unread(path, cause_of(error, path))
+                self._record_read_error(path, cause_of(error, path))
                 continue
-            self.names.set_aliases(number, file.names)
+            self.name_index.set_aliases(number, file.names)
             # An upload is no moved file: its twin may be an item for other readers.
             # Nor is a file of a team's export, whose twin stays with the old team.
-            is_teams = path in self.teams.listed
-            has_past = not (is_uploaded(place) or is_teams)
-            noted = source_at(db, place) if known else None
+            is_team_file = path in self.team_files.by_path
+            may_have_moved = not (is_uploaded(stable_path) or is_team_file)
+            stored_source = source_at(db, stable_path) if has_any_source else None
             if (
                 self.is_followed
                 and _is_in_conflict(path, parsed)
-                and not (noted and noted.digest == file.digest)
+                and not (stored_source and stored_source.digest == file.digest)
             ):
                 self._conflicted.add(path)
                 self.failed.append(FailedFile(shown(path), IN_CONFLICT))
                 continue
-            source = noted if is_teams else None
-            returns = None
-            if (returning := self.teams.returning.get(path)) and self.people:
-                returns = returning.find(db, files, file, parsed, noted, self.people)
-                source = returns.source if returns else source
-            if known and has_past:
-                source = self._source_of(db, file)
+            source = stored_source if is_team_file else None
+            team_match = None
+            if (reimported := self.team_files.reimported.get(path)) and self.people:
+                team_match = reimported.match_page(db, files, file, parsed, stored_source, self.people)
+                source = team_match.source if team_match else source
+            if has_any_source and may_have_moved:
+                source = self._find_source(db, file)
             if source is not None and source.digest != file.digest:
-                earlier = self.as_released(path)
-                if earlier is not None and digest_of_file(place, earlier) == source.digest:
+                legacy_content = self.read_as_legacy(path)
+                if (
+                    legacy_content is not None
+                    and digest_of_file(stable_path, legacy_content) == source.digest
+                ):
                     # Only pkn has changed. A version would undo the trash, or conflict with an edit.
                     source = replace(source, file=replace(source.file, digest=file.digest))
-            if source is not None and source.path != place and path in self.converted.conversions.attached:
+            if (
+                source is not None
+                and source.path != stable_path
+                and path in self.converted.conversions.attachment_paths
+            ):
                 # An equal file belongs to another page, which may have other readers.
                 source = None
-            if source is None and self.returned is not None and has_past:
-                source = self.returned.match_file(db, file, parsed)
-            elif source is not None and self.returned is not None:
-                source = self.returned.advance_source(db, source, file, parsed)
-            if source is None and self.bookmarks is not None and not is_teams:
-                source = self.bookmarks.take(db, file, parsed)
-                if source is not None and source.digest == file.digest and self.returned is not None:
-                    self.returned.matched_sources.append(source)
-            one = ScannedFile(
+            if source is None and self.item_matcher is not None and may_have_moved:
+                source = self.item_matcher.match_file(db, file, parsed)
+            elif source is not None and self.item_matcher is not None:
+                source = self.item_matcher.advance_source(db, source, file, parsed)
+            if source is None and self.bookmarks is not None and not is_team_file:
+                source = self.bookmarks.claim_match(db, file, parsed)
+                if source is not None and source.digest == file.digest and self.item_matcher is not None:
+                    self.item_matcher.matched_sources.append(source)
+            scanned = ScannedFile(
                 number,
                 file,
                 parsed.size,
-                self._readers_of(db, parsed, source, path),
+                self._audience_rules_for(db, parsed, source, path),
                 source,
-                noted,
-                notes=content_warnings(parsed),
-                is_file=parsed.kind == "file",
+                stored_source,
+                notices=content_warnings(parsed),
+                stays_file=parsed.kind == "file",
                 is_blank=parsed.text is not None and not parsed.text.strip(),
-                returns=returns,
+                team_match=team_match,
             )
             if source is None and self.retracted is not None:
-                one.is_retracted = _was_retracted(db, file, parsed) or any(
+                scanned.is_retracted = _was_retracted(db, file, parsed) or any(
                     self.retracted.find_matches(parsed.text)
                 )
-            if returns and not source:
-                one.is_retracted = True
-            elif not (has_past or returns) and (parsed.name, parsed.title) in self.withdrawn:
-                one.is_retracted = one.is_withdrawn = True
-            one.has_place = retains_location(parsed)
+            if team_match and not source:
+                scanned.is_retracted = True
+            elif not (may_have_moved or team_match) and (parsed.name, parsed.title) in self.withdrawn:
+                scanned.is_retracted = scanned.is_withdrawn = True
+            scanned.has_location = retains_location(parsed)
             is_note = _is_note(parsed) and not self.converted.conversions.is_document(path)
-            one.is_shown = (parsed.audience is None or is_kept_private(parsed)) and not is_note
-            if parsed.audience is None and path not in self.typed and self.converted.needs_link(path):
-                one.is_shown = one.needs_link = True
-            self.files[number] = one
+            scanned.is_attachment = (parsed.audience is None or is_kept_private(parsed)) and not is_note
+            if parsed.audience is None and path not in self.named_paths and self.converted.needs_link(path):
+                scanned.is_attachment = scanned.needs_link = True
+            self.files[number] = scanned
             if hrefs:
                 self._hrefs[number] = hrefs
             for kind, name in parsed.omissions:
                 self.converted.omissions.add(kind, name or path.name)
-            before = None if source is None else audience_of_source(db, source)
-            if source is None and parsed.audience is None and place in self.doubted:
-                one.readers, before = (
-                    replace(one.readers, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED),
+            old_audience = None if source is None else audience_of_source(db, source)
+            if source is None and parsed.audience is None and stable_path in self.maybe_renamed:
+                scanned.rules, old_audience = (
+                    replace(scanned.rules, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED),
                     PRIVATE,
                 )
-            if hidden := private_hrefs(parsed, before):
-                self._hidden_hrefs[number] = hidden
+            if hidden_hrefs := private_hrefs(parsed, old_audience):
+                self._hidden_hrefs[number] = hidden_hrefs
             if source is not None:
-                self._taken.add(source.path)
+                self._claimed_paths.add(source.path)
                 self.items[number] = source.item
-                one.before = before
-                one.is_shown = one.is_shown and not returns and not is_standalone(db, source.item)
-                if is_kept_private(parsed) and source.digest == file.digest and one.before:
+                scanned.old_audience = old_audience
+                scanned.is_attachment = (
+                    scanned.is_attachment and not team_match and not is_standalone(db, source.item)
+                )
+                if is_kept_private(parsed) and source.digest == file.digest and scanned.old_audience:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
-                    one.readers = replace(one.readers, stated_in_file=one.before)
-                    one.is_shared_archive = one.before != PRIVATE and not is_standalone(db, source.item)
+                    scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience)
+                    scanned.is_shared_archive = scanned.old_audience != PRIVATE and not is_standalone(
+                        db, source.item
+                    )
             if source is None or source.digest != file.digest:
-                self.kept.put(number, parsed)
+                self.content_cache.put(number, parsed)
                 self.new_chars += len(parsed.text or "")
 
-    def _readers_of(
+    def _audience_rules_for(
         self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
     ) -> AudienceRules:
         # The usual command for a whole folder must not undo a move to fewer readers.
-        stays = (
+        stays_narrow = (
             source is not None
-            and path not in self.typed
+            and path not in self.named_paths
             and is_withdrawn(db, source.item)
-            and widens_audience(audience_of_source(db, source) or PRIVATE, self.asked or PRIVATE, self.people)
+            and widens_audience(
+                audience_of_source(db, source) or PRIVATE, self.requested_audience or PRIVATE, self.people
+            )
         )
-        readers = AudienceRules(
-            self.default,
-            self.asked,
+        rules = AudienceRules(
+            self.default_audience,
+            self.requested_audience,
             parsed.audience,
             parsed.audience_reason,
-            keeps_existing=self.keeps or stays,
+            keeps_existing=self.keeps_audience or stays_narrow,
             saved_from=None
-            if self.saved is None or path in self.teams.listed
-            else self.saved.audience_limit(db, parsed, source),
-            may_widen=bool(self.widen),
+            if self.saved_files is None or path in self.team_files.by_path
+            else self.saved_files.audience_limit(db, parsed, source),
+            may_widen=bool(self.may_widen),
             people=self.people,
         )
-        return self._readers.setdefault(readers, readers)
+        return self._interned_rules.setdefault(rules, rules)
 
-    def _source_of(self, db: sqlite3.Connection, file: SourceFile) -> Source | None:
+    def _find_source(self, db: sqlite3.Connection, file: SourceFile) -> Source | None:
         if file.path in self.moves:
             return source_at(db, self.moves[file.path])
         if file.path in self._vacated:
-            return find_moved_source(db, file, self._taken)
-        return self._renamed(db, file.path) or find_source(db, file, self._taken)
+            return find_moved_source(db, file, self._claimed_paths)
+        return self._find_renamed_source(db, file.path) or find_source(db, file, self._claimed_paths)
 
-    def _renamed(self, db: sqlite3.Connection, path: Path) -> Source | None:
+    def _find_renamed_source(self, db: sqlite3.Connection, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""
-        before = self.renamed.get(path)
-        if before is None or before in self._taken:
+        old_path = self.renamed.get(path)
+        if old_path is None or old_path in self._claimed_paths:
             return None
-        return source_at(db, path) or source_at(db, before)
+        return source_at(db, path) or source_at(db, old_path)
 
-    def leave(self, number: int) -> None:
+    def postpone(self, number: int) -> None:
         """Leave a file for a later import."""
-        one = self.files.pop(number)
+        scanned = self.files.pop(number)
         self._hrefs.pop(number, None)
-        self.kept.take(number)
-        if one.source is None:
+        self.content_cache.take(number)
+        if scanned.source is None:
             self.items.pop(number, None)
 
     def add_published(self, db: sqlite3.Connection, files: BlockFiles) -> None:
         """Add what was published before from the same folders and is not imported now: links may mean it, and
         it may show what is."""
-        has_shown = any(one.is_shown for one in self.files.values())
-        if not self._hrefs and not has_shown:
+        has_attachments = any(scanned.is_attachment for scanned in self.files.values())
+        if not self._hrefs and not has_attachments:
             return
-        before = [
-            one for root in self.roots for one in sources_below(db, root) if one.path not in self._taken
+        published = [
+            root_source
+            for root in self.roots
+            for root_source in sources_below(db, root)
+            if root_source.path not in self._claimed_paths
         ]
-        for source in before:
-            number = self.names.add(str(source.path))
-            self.names.set_aliases(number, source.file.names)
+        for source in published:
+            number = self.name_index.add(str(source.path))
+            self.name_index.set_aliases(number, source.file.names)
             self.items[number] = source.item
-        if has_shown:
-            for number, audience in shown_before(
-                db, files, before, self.names, self._is_shown_by, self._unread
+        if has_attachments:
+            for number, audience in find_published_embeds(
+                db, files, published, self.name_index, self._is_attachment_of, self._read_errors
             ):
-                self._note_shown(number, audience)
-        others = {item for number, item in self.items.items() if number not in self.files}
-        for one in self.files.values():
-            if one.is_shown and one.source is not None:
-                for item, audience in imported_items_linking_to(db, one.source.item):
-                    if item in others:
-                        self._note_shown(one.number, audience)
+                self._add_outside_audience(number, audience)
+        outside_items = {item for number, item in self.items.items() if number not in self.files}
+        for scanned in self.files.values():
+            if scanned.is_attachment and scanned.source is not None:
+                for item, audience in imported_items_linking_to(db, scanned.source.item):
+                    if item in outside_items:
+                        self._add_outside_audience(scanned.number, audience)
 
     def add_left_out(self, left_out: Sequence[FoundFile]) -> None:
         """Count the notes that are not imported as private ones, for the files that they show; blocking."""
-        if not any(one.is_shown for one in self.files.values()):
+        if not any(scanned.is_attachment for scanned in self.files.values()):
             return
-        for found in left_out:
-            self._note_unread(found.path, found.cause)
-        for path, href in links_of_left_out(
-            left_out, [Path(file.path) for file in self.failed], self._unread
+        for found_file in left_out:
+            self._record_read_error(found_file.path, found_file.cause)
+        for path, href in links_in_left_out_notes(
+            left_out, [Path(file.path) for file in self.failed], self._read_errors
         ):
-            number = self.names.find(href, str(path))
-            if number in self.files and self.files[number].is_shown:
-                self._note_shown(number, PRIVATE)
+            number = self.name_index.find(href, str(path))
+            if number in self.files and self.files[number].is_attachment:
+                self._add_outside_audience(number, PRIVATE)
                 if path in self._conflicted:
-                    self._awaited[number] = path
+                    self._awaiting_merge[number] = path
 
-    def _note_unread(self, path: Path, cause: OSError | None) -> None:
+    def _record_read_error(self, path: Path, cause: OSError | None) -> None:
         # A folder may have notes.
         if cause and (path.name.lower().endswith(NOTE_SUFFIXES) or not os.path.isfile(path)):  # noqa: PTH113 - this one never raises
-            self._unread.append(cause)
+            self._read_errors.append(cause)
 
-    def _narrow_or_wait(self) -> None:
+    def _narrow_or_postpone(self) -> None:
         """Narrow audiences as if an unread note were private and showed every file. Files that would lose
         readers by that wait, since the note may as well be shared."""
         attachments = [
             file
             for file in self.files.values()
-            if file.is_shown and (self._unread or file.number in self._awaited)
+            if file.is_attachment and (self._read_errors or file.number in self._awaiting_merge)
         ]
         for file in attachments:
-            self._note_shown(file.number, PRIVATE)
-        self._narrow()
+            self._add_outside_audience(file.number, PRIVATE)
+        self._narrow_attachments()
         for file in attachments:
-            unlimited = replace(file.readers, embedding_audiences=None)
-            audience, path = unlimited.decide(file.before)[0], self.path(file.number)
-            if audience == file.readers.decide(file.before)[0]:
+            unlimited = replace(file.rules, embedding_audiences=None)
+            audience, path = unlimited.decide(file.old_audience)[0], self.path(file.number)
+            if audience == file.rules.decide(file.old_audience)[0]:
                 # The assumed note makes it no attachment.
-                file.readers = file.readers if file.number in self.linked else unlimited
-            elif audience == file.before and file.source and file.source.digest == file.file.digest:
-                file.readers = unlimited
-            elif self._unread:
-                self.failed.append(failure(path, unreadable(path, self._unread[0])))
-                self.leave(file.number)
+                file.rules = file.rules if file.number in self.linked else unlimited
+            elif audience == file.old_audience and file.source and file.source.digest == file.file.digest:
+                file.rules = unlimited
+            elif self._read_errors:
+                self.failed.append(describe_failure(path, unreadable(path, self._read_errors[0])))
+                self.postpone(file.number)
             else:
-                note = shown(self._awaited[file.number])
+                note = shown(self._awaiting_merge[file.number])
                 self.failed.append(FailedFile(shown(path), f"it waits for the merge conflict in {note}"))
-                self.leave(file.number)
+                self.postpone(file.number)
 
-    def _note_shown(self, number: int, audience: str) -> None:
+    def _add_outside_audience(self, number: int, audience: str) -> None:
         """Note for whom a file is shown by a note that is not imported now."""
-        self._shown_elsewhere.setdefault(number, set()).add(audience)
+        self._outside_audiences.setdefault(number, set()).add(audience)
 
-    def _is_shown_by(self, number: int, note: Source) -> bool:
+    def _is_attachment_of(self, number: int, note: Source) -> bool:
         """Whether a file that a note links to is a picture or an attachment of it."""
-        one = self.files.get(number)
-        return one is not None and one.is_shown and not self._is_plain_note(number, [note.path])
+        scanned = self.files.get(number)
+        return scanned is not None and scanned.is_attachment and not self._is_plain_note(number, [note.path])
 
-    def resolve(self) -> None:
+    def resolve_links(self) -> None:
         """Find out what links mean, and from that who may read pictures and attachments; blocking."""
-        for held in sorted(self.sites.held):
-            self.converted.omissions.add(SCAFFOLDING, held.name)
+        for scaffolding in sorted(self.sites.unlinked_scaffolding):
+            self.converted.omissions.add(SCAFFOLDING, scaffolding.name)
         for number, hrefs in self._hrefs.items():
-            path = self.names.paths[number]
-            targets = [item_id_in_link(href) or self.names.find(href, path) for href in hrefs]
-            found = dict.fromkeys(target for target in targets if target is not None and target != number)
-            self.files[number].links = tuple(found)
+            path = self.name_index.paths[number]
+            targets = [item_id_in_link(href) or self.name_index.find(href, path) for href in hrefs]
+            unique_targets = dict.fromkeys(
+                target for target in targets if target is not None and target != number
+            )
+            self.files[number].links = tuple(unique_targets)
             self.files[number].targets = tuple(zip(hrefs, targets, strict=True))
-            self.linked.update(found, (number,))
+            self.linked.update(unique_targets, (number,))
         self._hrefs.clear()
         for number, hrefs in self._hidden_hrefs.items():
             # A hidden comment counts as a private note.
-            for named in {self.names.find(href, self.names.paths[number]) for href in hrefs}:
-                if named is not None and named in self.files and self.files[named].is_shown:
-                    self._note_shown(named, PRIVATE)
-        self._narrow_or_wait()
-        for one in self.files.values():
-            if one.before is not None and one.readers.decide(one.before)[0] != one.before:
+            for linked_number in {
+                self.name_index.find(href, self.name_index.paths[number]) for href in hrefs
+            }:
+                if (
+                    linked_number is not None
+                    and linked_number in self.files
+                    and self.files[linked_number].is_attachment
+                ):
+                    self._add_outside_audience(linked_number, PRIVATE)
+        self._narrow_or_postpone()
+        for scanned in self.files.values():
+            if (
+                scanned.old_audience is not None
+                and scanned.rules.decide(scanned.old_audience)[0] != scanned.old_audience
+            ):
                 # Links to the file mean the item that it becomes now.
-                del self.items[one.number]
+                del self.items[scanned.number]
 
-    def _narrow(self) -> None:
+    def _narrow_attachments(self) -> None:
         """Narrow the audience of files to the readers of the notes that show them; an attachment may show
         another one."""
-        showing: dict[int, list[int]] = {number: [] for number in self._shown_elsewhere}
-        for one in self.files.values():
-            for target in one.links:
-                if isinstance(target, int) and target in self.files and self.files[target].is_shown:
-                    showing.setdefault(target, []).append(one.number)
+        embedders_by_file: dict[int, list[int]] = {number: [] for number in self._outside_audiences}
+        for scanned in self.files.values():
+            for target in scanned.links:
+                if isinstance(target, int) and target in self.files and self.files[target].is_attachment:
+                    embedders_by_file.setdefault(target, []).append(scanned.number)
         for number in [
-            number for number, by in showing.items() if self._is_plain_note(number, map(self.path, by))
+            number
+            for number, embedders in embedders_by_file.items()
+            if self._is_plain_note(number, map(self.path, embedders))
         ]:
-            del showing[number]
-        for number in self._documents_of_no_note(showing):
-            del showing[number]
-        for one in self.files.values():
-            if one.needs_link and one.is_shown and one.number not in showing:
-                one.readers = replace(one.readers, embedding_audiences=frozenset())
-                self.converted.omissions.add(_UNLINKED, self.path(one.number).name)
-        for number in showing:
-            one = self.files[number]
-            one.readers = replace(
-                one.readers, embedding_audiences=frozenset(self._shown_elsewhere.get(number, ()))
+            del embedders_by_file[number]
+        for number in self._unattached_documents(embedders_by_file):
+            del embedders_by_file[number]
+        for scanned in self.files.values():
+            if scanned.needs_link and scanned.is_attachment and scanned.number not in embedders_by_file:
+                scanned.rules = replace(scanned.rules, embedding_audiences=frozenset())
+                self.converted.omissions.add(_UNLINKED, self.path(scanned.number).name)
+        for number in embedders_by_file:
+            scanned = self.files[number]
+            scanned.rules = replace(
+                scanned.rules, embedding_audiences=frozenset(self._outside_audiences.get(number, ()))
             )
         changed = True
         while changed:
             changed = False
-            for number, by in showing.items():
-                one = self.files[number]
-                most = frozenset(
-                    (*(one.readers.embedding_audiences or ()), *(self._reach(note, one) for note in by))
+            for number, embedders in embedders_by_file.items():
+                scanned = self.files[number]
+                audiences = frozenset(
+                    (
+                        *(scanned.rules.embedding_audiences or ()),
+                        *(self._embedding_audience(note, scanned) for note in embedders),
+                    )
                 )
-                if most != one.readers.embedding_audiences:
-                    one.readers, changed = replace(one.readers, embedding_audiences=most), True
+                if audiences != scanned.rules.embedding_audiences:
+                    scanned.rules, changed = replace(scanned.rules, embedding_audiences=audiences), True
 
-    def _documents_of_no_note(self, showing: Iterable[int]) -> list[int]:
+    def _unattached_documents(self, embedded: Iterable[int]) -> list[int]:
         """Select the converted documents that only link to each other, as the pages of a site do."""
         is_document = self.converted.conversions.is_document
-        if not (documents := [number for number in showing if is_document(self.path(number))]):
+        if not (documents := [number for number in embedded if is_document(self.path(number))]):
             return []
-        reached = {*self._shown_elsewhere, *(one.number for one in self.files.values() if not one.is_shown)}
-        waiting = list(reached)
-        while waiting:
-            links = self.files[at].links if (at := waiting.pop()) in self.files else ()
-            waiting += (found := {one for one in links if isinstance(one, int)} - reached)
-            reached |= found
+        reached = {
+            *self._outside_audiences,
+            *(scanned.number for scanned in self.files.values() if not scanned.is_attachment),
+        }
+        pending = list(reached)
+        while pending:
+            links = self.files[current].links if (current := pending.pop()) in self.files else ()
+            pending += (newly_reached := {link for link in links if isinstance(link, int)} - reached)
+            reached |= newly_reached
         return [number for number in documents if number not in reached]
 
-    def _is_plain_note(self, number: int, by: Iterable[Path]) -> bool:
+    def _is_plain_note(self, number: int, embedders: Iterable[Path]) -> bool:
         """Tell whether a plain text is a note among others, and not the attachment of one."""
-        return _is_plain(self.path(number)) and any(map(_is_plain, by))
+        return _is_plain_text(self.path(number)) and any(map(_is_plain_text, embedders))
 
     def path(self, number: int) -> Path:
         """Return where a file is read; an entry of an export is known by another place."""
-        path, one = self.names.paths[number], self.files.get(number)
-        return one.file.path if one is not None and str(one.file.path) == path else Path(path)
+        path, scanned = self.name_index.paths[number], self.files.get(number)
+        return scanned.file.path if scanned is not None and str(scanned.file.path) == path else Path(path)
 
-    def _reach(self, number: int, attachment: ScannedFile) -> str:
+    def _embedding_audience(self, number: int, attachment: ScannedFile) -> str:
         """Find the audience of a file that shows others."""
-        one = self.files[number]
-        if one.is_doubted or one.is_kept_back:
+        scanned = self.files[number]
+        if scanned.is_doubted or scanned.is_kept_back:
             # The note may merely have changed, so its attachments keep their readers.
-            return attachment.before or PRIVATE
-        return PRIVATE if one.is_retracted else one.readers.decide(one.before)[0]
+            return attachment.old_audience or PRIVATE
+        return PRIVATE if scanned.is_retracted else scanned.rules.decide(scanned.old_audience)[0]
 
     def parsed_content(self, number: int) -> ParsedContent:
         """Get the content of a file, from memory or from disk; blocking.
@@ -561,39 +608,43 @@ class ImportScan:
         Raises:
             CaptureError: it cannot be read any more, or says something else now.
         """
-        if (kept := self.kept.take(number)) is not None:
-            return kept
-        one, path = self.files[number], self.path(number)
-        if number in self._lost:
-            raise self._lost[number]
+        if (cached := self.content_cache.take(number)) is not None:
+            return cached
+        scanned, path = self.files[number], self.path(number)
+        if number in self._reread_errors:
+            raise self._reread_errors[number]
         try:
             parsed = self._capture(path)
             digest = digest_of_file(path, parsed)
         except (DomainError, OSError) as error:
-            self._lost[number] = unreadable(path, error) if isinstance(error, OSError) else error
-            raise self._lost[number] from None
-        has_other_readers = parsed.audience != one.readers.stated_in_file and not is_kept_private(parsed)
-        if has_other_readers or digest != one.file.digest:
+            self._reread_errors[number] = unreadable(path, error) if isinstance(error, OSError) else error
+            raise self._reread_errors[number] from None
+        has_other_readers = parsed.audience != scanned.rules.stated_in_file and not is_kept_private(parsed)
+        if has_other_readers or digest != scanned.file.digest:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
         return parsed
 
-    def as_released(self, path: Path) -> ParsedContent | None:
+    def read_as_legacy(self, path: Path) -> ParsedContent | None:
         """Read a site's page as release 0.4 did; None for another file, or one that has gone. Blocking."""
         if not self.sites.is_page(path):
             return None
         try:
-            parsed = self.sites.translated(path, self.converted.capture(path), as_released=True)
+            parsed = self.sites.translate_page(path, self.converted.capture(path), as_legacy=True)
         except (DomainError, OSError):
             return None
         return None if parsed.data is None else parsed
 
     def _capture(self, path: Path) -> ParsedContent:
-        if path in self.teams.listed:
-            parsed = self.teams.capture(path)
+        if path in self.team_files.by_path:
+            parsed = self.team_files.capture(path)
         else:
-            parsed = self.sites.translated(path, self.converted.capture(path))
-        return parsed if self.people is None else with_stated_audience(parsed, self.people, self.asked)
+            parsed = self.sites.translate_page(path, self.converted.capture(path))
+        return (
+            parsed
+            if self.people is None
+            else with_stated_audience(parsed, self.people, self.requested_audience)
+        )
 
 
 def begin_scan(
@@ -602,45 +653,45 @@ def begin_scan(
     *,
     people: PeopleView,
     request: ImportRequest,
-    default: str,
+    default_audience: str,
     converted: ConvertedExports,
 ) -> ImportScan:
     """Begin the survey of files and folders, with what was published before from the folders around them, or
     from earlier exports of the same programs."""
-    roots = [*converted.folders, *converted.places]
+    roots = [*converted.folders, *converted.stable_roots]
     for path in paths:
         if path in converted.folders:
             continue
         roots += [path if path.is_dir() else path.parent, *import_roots_of(db, path)]
         if (vault := vault_of(path)) is not None:
             roots.append(vault)
-    teams = TeamFiles()
-    teams.admit(converted, request, people)
+    team_files = TeamFiles()
+    team_files.add_exports(converted, request, people)
     return ImportScan(
         request.audience,
-        default,
+        default_audience,
         FileNameIndex(map(str, dict.fromkeys(roots))),
         outermost_folders(roots),
-        sites=Sites(
+        sites=SiteFinder(
             paths,
             converted,
             FormerAddresses(db, request.former_addresses, request.audience),
             as_pages=request.pages,
-            wanted=map(Path, request.also),
+            forced_paths=map(Path, request.also),
             everything=request.everything,
         ),
-        teams=teams,
-        returned=ExistingItemMatcher(db, people.me),
+        team_files=team_files,
+        item_matcher=ExistingItemMatcher(db, people.me),
         people=people,
-        typed=frozenset(paths),
-        widen=request.widen,
+        named_paths=frozenset(paths),
+        may_widen=request.widen,
         withdrawn=withdrawn_items_outside(db, request.audience)
-        if request.audience and request.audience != PRIVATE and any(is_uploaded(one / "-") for one in paths)
+        if request.audience and request.audience != PRIVATE and any(is_uploaded(path / "-") for path in paths)
         else (),
-        saved=SavedFiles(db),
+        saved_files=SavedFiles(db),
         retracted=None
         if request.again or not was_any_retracted(db)
-        else FingerprintIndex((one, True) for one in retracted_fingerprints(db)),
+        else FingerprintIndex((fingerprint, True) for fingerprint in retracted_fingerprints(db)),
         bookmarks=KnownBookmarks(people.me) if converted.exports else None,
         converted=converted,
     )
@@ -650,13 +701,13 @@ def _is_in_conflict(path: Path, parsed: ParsedContent) -> bool:
     """Look for conflict marks in the file itself, since the text lacks the front matter."""
     if parsed.text is None:
         return False
-    is_whole = parsed.data is not None and parsed.media_type != "text/markdown"
-    text = parsed.text if is_whole else head_of(path).decode("utf-8", "replace")
+    has_complete_text = parsed.data is not None and parsed.media_type != "text/markdown"
+    text = parsed.text if has_complete_text else read_file_head(path).decode("utf-8", "replace")
     return has_conflict_marks(text, is_note=path.name.lower().endswith(NOTE_SUFFIXES))
 
 
-def _is_plain(path: Path) -> bool:
-    return path.suffix.lower() == _PLAIN_TEXT
+def _is_plain_text(path: Path) -> bool:
+    return path.suffix.lower() == _PLAIN_TEXT_SUFFIX
 
 
 def _is_note(parsed: ParsedContent) -> bool:
@@ -665,7 +716,7 @@ def _is_note(parsed: ParsedContent) -> bool:
     return parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES)
 
 
-def failure(path: Path, error: DomainError | None) -> FailedFile:
+def describe_failure(path: Path, error: DomainError | None) -> FailedFile:
     """Describe a failure without the path, which stands beside it."""
     if error is None:
         return FailedFile(shown(path), "")

@@ -41,72 +41,75 @@ _UNPUBLISHED = OmissionKind(
     "kept private",
     "you can share each by itself",
 )
-_MEDIA = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
-_UPLOADS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
+_MEDIA_SUFFIXES = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
+_UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
 """Hidden folders in which a wiki keeps all that people attach."""
-_LEVELS_ABOVE = 3
+_MAX_LEVELS_ABOVE = 3
 """The user may name `docs`, or a folder in it, while the configuration lies above."""
-_WIKIS = (Generator.WIKI, Generator.WIKI_JS)
+_WIKI_GENERATORS = (Generator.WIKI, Generator.WIKI_JS)
 _HEAD_BYTES = 4096
 
 
-class Sites:
-    """`named` are the files and folders that the user named, and `wanted` those that they insist on.
+class SiteFinder:
+    """`named_paths` are the files and folders that the user named, and `forced_paths` those that they insist
+    on.
 
     All methods block. They raise OSError for a file whose site has unreadable settings.
     """
 
     def __init__(
         self,
-        named: Sequence[Path] = (),
+        named_paths: Sequence[Path] = (),
         converted: ConvertedExports | None = None,
         addresses: FormerAddresses | None = None,
         *,
         as_pages: bool = False,
-        wanted: Iterable[Path] = (),
+        forced_paths: Iterable[Path] = (),
         everything: bool = False,
     ) -> None:
         converted = converted or ConvertedExports()
         self.addresses = addresses or FormerAddresses()
         for export in converted.exports:
             if export.format.is_wiki:
-                self.addresses.of_export(export.format.place)  # Given ones are remembered.
+                self.addresses.for_export(export.format.place)  # Given ones are remembered.
         self.as_pages = as_pages
-        self.held: set[Path] = set()
+        self.unlinked_scaffolding: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
         self._converted = converted
         # Other exports are finished Markdown.
-        finished = {one.out.folder for one in converted.exports if one.place not in ZIPPED_FOLDERS}
-        self._roots = {path for path in named if path.is_dir()} - finished
-        self._files = {path for path in named if not path.is_dir()}
+        markdown_folders = {
+            export.output.folder for export in converted.exports if export.stable_root not in ZIPPED_FOLDERS
+        }
+        self._roots = {path for path in named_paths if path.is_dir()} - markdown_folders
+        self._named_files = {path for path in named_paths if not path.is_dir()}
         self._everything = everything
-        self._wanted = {*wanted, *self._files}
+        self._forced_paths = {*forced_paths, *self._named_files}
         self._sites: dict[Path, Site | OSError | None] = {}
-        self._ordered: dict[Site, None] = {}
+        self._with_navigation: dict[Site, None] = {}
         self._linked: set[Path] = set()
-        self._read: set[Path] = set()
-        self._of_single = cache(self._outermost)
+        self._read_paths: set[Path] = set()
+        self._site_of_single_file = cache(self._find_outer_site)
         self._navigation = cache(navigation_of)
         self._labels = cache(self._labels_of)
 
-    def holds_back(self, path: Path) -> bool:
+    def is_unused_scaffolding(self, path: Path) -> bool:
         """Tell whether a file is scaffolding that stays out, unless a page links to it."""
         try:
             site = self._site_of(path)
         except OSError:
-            return False  # `translated` raises it again.
+            return False  # `translate_page` raises it again.
         if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
             return False
-        return path not in self._linked and self._wanted.isdisjoint((path, *path.parents))
+        return path not in self._linked and self._forced_paths.isdisjoint((path, *path.parents))
 
-    def is_repeated(self, path: Path) -> bool:
+    def check_repeated_read(self, path: Path) -> bool:
         """Note that a file is read. Both the walk and a page's link may bring scaffolding."""
-        is_repeated = path in self._read
-        if path in self._linked or self.holds_back(path):
-            self._read.add(path)
+        is_repeated = path in self._read_paths
+        if path in self._linked or self.is_unused_scaffolding(path):
+            self._read_paths.add(path)
         return is_repeated
 
-    def is_contents(self, path: Path) -> bool:
+    def is_table_of_contents(self, path: Path) -> bool:
         """Tell whether a file is a book's table of contents, which the tree replaces."""
         site = self._site_of(path) if self.as_pages and path.name == "SUMMARY.md" else None
         return site is not None and site.generator is not Generator.NONE and path.parent == site.docs
@@ -116,122 +119,135 @@ class Sites:
         site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
         return site is not None and site.generator is not Generator.NONE
 
-    def translated(self, path: Path, parsed: ParsedContent, *, as_released: bool = False) -> ParsedContent:
+    def translate_page(self, path: Path, parsed: ParsedContent, *, as_legacy: bool = False) -> ParsedContent:
         site = self._site_of(path)
         if suffix_of(path.name) not in MARKDOWN:
             return parsed
-        site = site.as_released if site and as_released else site
+        site = site.as_released if site and as_legacy else site
         # Braces among a person's notes are words, or templates that are meant to stay as they are.
         if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
             return parsed
-        if self.as_pages and not as_released and site not in self._ordered:
+        if self.as_pages and not as_legacy and site not in self._with_navigation:
             head = text_at(path, _HEAD_BYTES)
             if "{toctree}" in (parsed.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
-                self._ordered[site] = None
-        found = translated(parsed, path, site, self._labels(site).get(path, ""))
-        if self.as_pages and site.excludes(path) and path not in self._files:
-            omissions, reason = (*found.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
-            found = replace(found, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
+                self._with_navigation[site] = None
+        page = translated(parsed, path, site, self._labels(site).get(path, ""))
+        if self.as_pages and site.excludes(path) and path not in self._named_files:
+            omissions, reason = (*page.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
+            page = replace(page, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
-        return parsed if found == parsed or read_front_matter(text_at(path)).is_exported else found
+        return parsed if page == parsed or read_front_matter(text_at(path)).is_exported else page
 
-    def brought_by(self, path: Path, hrefs: Iterable[str]) -> Iterator[Path]:
+    def find_linked_extras(self, path: Path, hrefs: Iterable[str]) -> Iterator[Path]:
         """Yield the scaffolding that a page links to, and the pictures that it shows from hidden folders."""
-        if (site := self._site_of(path)) is None or path in self._files or self._everything:
+        if (site := self._site_of(path)) is None or path in self._named_files or self._everything:
             return
         is_plain = site.generator is Generator.NONE
         for href in hrefs:
             name = unquote(re.split("[?#|]", href.strip("[]") if href.startswith("[[") else href)[0])
             suffix = suffix_of(name)
-            may_be_held = not is_plain or self.as_pages or "/." in f"/{name}"
-            if "\0" in name or suffix in MARKDOWN or not may_be_held:
+            may_be_left_out = not is_plain or self.as_pages or "/." in f"/{name}"
+            if "\0" in name or suffix in MARKDOWN or not may_be_left_out:
                 continue
             # GitBook leaves the dots of a link as they were when it moves a page.
-            below = re.sub(r"^(?:\.\./)+", "", name)
+            relative_name = re.sub(r"^(?:\.\./)+", "", name)
             for file in (
                 joined_path(path.parent, name),
-                *(joined_path(top, below) for top in (site.docs, site.root)),
+                *(joined_path(top, relative_name) for top in (site.docs, site.root)),
             ):
-                is_shown = suffix in _MEDIA or _UPLOADS.search(file.as_posix())
+                is_attachment = suffix in _MEDIA_SUFFIXES or _UPLOAD_FOLDERS.search(file.as_posix())
                 if file in self._linked:
                     break
-                if file in self.held or (
-                    is_shown and site.hidden.has(file) and self._wanted.isdisjoint((file, *file.parents))
+                if file in self.unlinked_scaffolding or (
+                    is_attachment
+                    and site.hidden.has(file)
+                    and self._forced_paths.isdisjoint((file, *file.parents))
                 ):
                     self._linked.add(file)
-                    self.held.discard(file)
+                    self.unlinked_scaffolding.discard(file)
                     yield file
                     break
-                if is_plain and not (os.path.lexists(file) and self.holds_back(file)):
+                if is_plain and not (os.path.lexists(file) and self.is_unused_scaffolding(file)):
                     continue
                 if file in site.files:
                     # A follower may have passed over it before any page linked to it.
-                    is_held = self.holds_back(file) and file.is_relative_to(site.root)
+                    was_left_out = self.is_unused_scaffolding(file) and file.is_relative_to(site.root)
                     self._linked.add(file)
-                    if is_held:
+                    if was_left_out:
                         yield file
                     break
 
     def navigations(self) -> Iterator[tuple[Path, list[MenuEntry]]]:
         """Yield each site's navigation, after the path by which the site is known."""
-        for site in self._ordered:
+        for site in self._with_navigation:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
             if "SUMMARY.md" not in names_in(site.docs) or site.layout.navigation:
-                entries, place = self._navigation(site), site.docs
+                entries, stable_path = self._navigation(site), site.docs
                 if site.root in self._converted.folders:
-                    place = self._converted.place(next((one.page for one in entries if one.page), place))
-                yield place, entries
+                    stable_path = self._converted.stable_path(
+                        next((entry.page for entry in entries if entry.page), stable_path)
+                    )
+                yield stable_path, entries
 
     def _labels_of(self, site: Site) -> dict[Path | None, str]:
         """Map pages to their names in the site's menu."""
         if site.generator is Generator.GITBOOK and site.may_quote(contents := site.docs / "SUMMARY.md"):
             chapters = read_chapters(without_comments(text_at(contents)))
-            return {joined_path(site.docs, unquote(one.href)): one.label for one in chapters}
+            return {joined_path(site.docs, unquote(chapter.href)): chapter.label for chapter in chapters}
         entries = self._navigation(site) if site.generator is Generator.MKDOCS else ()
-        return {one.page: one.label for one in entries}
+        return {entry.page: entry.label for entry in entries}
 
     def _site_of(self, path: Path) -> Site | None:
         site = self._site_at(path.parent)
-        return self._of_single(path.parent) if site is None and path in self._files else site
+        return self._site_of_single_file(path.parent) if site is None and path in self._named_files else site
 
     def _site_at(self, folder: Path) -> Site | None:
         if folder not in self._sites:
             outer = None if folder == folder.parent else self._site_at(folder.parent)
             try:
                 if outer is None and folder in self._roots:
-                    outer = self._outermost(folder)
-                self._sites[folder] = site = outer and self._inner(folder, outer)
+                    outer = self._find_outer_site(folder)
+                self._sites[folder] = site = outer and self._find_inner_site(folder, outer)
                 if site is not None and site.generator is not Generator.NONE:
-                    self._ordered[site] = None
+                    self._with_navigation[site] = None
             except OSError as error:
                 self._sites[folder] = error
-        if isinstance(known := self._sites[folder], OSError):
-            raise known.with_traceback(None)
-        return known
+        if isinstance(cached := self._sites[folder], OSError):
+            raise cached.with_traceback(None)
+        return cached
 
-    def _outermost(self, root: Path) -> Site:
+    def _find_outer_site(self, root: Path) -> Site:
         """Find the site that a named folder is, or is a part of."""
-        above = () if root in self._converted.folders else root.parents[:_LEVELS_ABOVE]
-        layouts = (layout_at(folder, names_in(folder) or _settings_in(folder)) for folder in above)
+        ancestors = () if root in self._converted.folders else root.parents[:_MAX_LEVELS_ABOVE]
+        layouts = (layout_at(folder, names_in(folder) or _settings_in(folder)) for folder in ancestors)
         layout = (
             layout_at(root, names_in(root, strict=root in self._roots), guesses=self.as_pages)
-            or next((one for one in layouts if one and _has_pages_in(one, root)), None)
+            or next(
+                (
+                    outer_layout
+                    for outer_layout in layouts
+                    if outer_layout and _has_pages_in(outer_layout, root)
+                ),
+                None,
+            )
             or SiteLayout(Generator.NONE, root, root)
         )
-        place = next((one.file for one in self._converted.exports if one.out.folder == root), root)
-        return Site(layout, root, self.addresses.of(root, place), self._converted.is_export)
+        stable_path = next(
+            (export.file for export in self._converted.exports if export.output.folder == root), root
+        )
+        return Site(layout, root, self.addresses.for_folder(root, stable_path), self._converted.is_export)
 
-    def _inner(self, folder: Path, outer: Site) -> Site:
+    def _find_inner_site(self, folder: Path, outer: Site) -> Site:
         names = names_in(folder, strict=True)
         if not FOLDER_ORDERS.isdisjoint(names):
-            self._ordered[outer] = None
+            self._with_navigation[outer] = None
         is_wrapped = folder.parent == outer.root and len(names_in(outer.root)) == 1
         layout = (
             None if folder == outer.root else layout_at(folder, names, guesses=is_wrapped and self.as_pages)
         )
         if layout is None or layout.docs == outer.docs:
             return outer
-        is_part = outer.generator is not Generator.NONE and layout.generator in _WIKIS
+        is_part = outer.generator is not Generator.NONE and layout.generator in _WIKI_GENERATORS
         return outer if is_part else Site(layout, outer.root, outer.addresses, self._converted.is_export)
 
 

@@ -21,12 +21,12 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.hashtags import possible_hashtags
 from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.converted_exports import ConvertedExports
-from pknd.transfer.importing.returning_files import ReturningFile, is_untouched
+from pknd.transfer.importing.returning_files import ReimportedFile, is_unchanged_since_export
 
-_FOR_NO_TEAM = OmissionKind(
+_NO_TEAM_CHOSEN = OmissionKind(
     "file of a team's export", "files of a team's export", "kept private", "import its own folder, for a team"
 )
-_OPENED = OmissionKind(
+_SECTION_OPENED = OmissionKind(
     "restricted section",
     "restricted sections",
     "opened to the whole team",
@@ -35,26 +35,26 @@ _OPENED = OmissionKind(
 
 
 class TeamFiles:
-    """The `listed` files of all team exports in one import, by the paths at which they are read."""
+    """The `by_path` files of all team exports in one import, by the paths at which they are read."""
 
     def __init__(self) -> None:
-        self.listed: dict[Path, TeamFile] = {}
-        self.returning: dict[Path, ReturningFile] = {}
+        self.by_path: dict[Path, TeamFile] = {}
+        self.reimported: dict[Path, ReimportedFile] = {}
         """The files that go back to the team that they came from."""
         self._origins: dict[Path, NotedFile] = {}
         self._folders: dict[Path, Path] = {}
         self._private: set[Path] = set()
 
-    def admit(self, converted: ConvertedExports, request: ImportRequest, people: PeopleView) -> None:
+    def add_exports(self, converted: ConvertedExports, request: ImportRequest, people: PeopleView) -> None:
         """Take the exports of a request. Raises DomainError if a section would go to a team without a yes."""
         for export in converted.exports:
-            out = export.out
-            if (index := out.team) is None:
+            output = export.output
+            if (index := output.team) is None:
                 continue
-            is_named = _is_export_itself(export.file) and not out.private
-            team = people.circles.get(request.audience or "") if is_named else None
+            may_go_to_team = _is_export_itself(export.file) and not output.private
+            team = people.circles.get(request.audience or "") if may_go_to_team else None
             if team is None:
-                self._private.update(out.folder / name for name in index.files)
+                self._private.update(output.folder / name for name in index.files)
             if index.is_section and team and not followed_team(team):
                 if not request.widen:
                     raise DomainError(
@@ -62,18 +62,18 @@ class TeamFiles:
                         f'"{index.name}" was a restricted section, and would go to all of {team.name}',
                         Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
                     )
-                converted.omissions.add(_OPENED, index.name)
-            self._origins |= {out.folder / name: one for name, one in out.origins.items()}
+                converted.omissions.add(_SECTION_OPENED, index.name)
+            self._origins |= {output.folder / name: origin for name, origin in output.origins.items()}
             for name, file in index.files.items():
                 if team and team.id == index.team:
-                    path = out.folder / name
-                    self.returning[path] = ReturningFile(
-                        path, team.id, file.item, out.origins.get(name), request.again
+                    path = output.folder / name
+                    self.reimported[path] = ReimportedFile(
+                        path, team.id, file.item, output.origins.get(name), request.again
                     )
                 # Each team gets pages of its own, so a second import takes nothing from the first.
-                out.keys[name] = key_of(file.item, team.id if team else PRIVATE)
-                self.listed[out.folder / name] = file
-                self._folders[out.folder / name] = Path(f"{out.folder}{file.folder or ''}")
+                output.keys[name] = key_of(file.item, team.id if team else PRIVATE)
+                self.by_path[output.folder / name] = file
+                self._folders[output.folder / name] = Path(f"{output.folder}{file.folder or ''}")
 
     def folder_of(self, path: Path) -> Path:
         """Return the folder in which a file would lie if the disk mirrored the tree."""
@@ -81,38 +81,45 @@ class TeamFiles:
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a listed file; blocking. It stays private if the user has marked it so since the export."""
-        parsed, fields = capture_file(path, heeds_folders=False), self.listed[path].fields
+        parsed, fields = capture_file(path, heeds_folders=False), self.by_path[path].fields
         if parsed.circle == EXPORTED_AUDIENCE:
-            warnings = tuple(one for one in parsed.warnings if not one.startswith(parsed.audience_reason))
+            warnings = tuple(
+                warning for warning in parsed.warnings if not warning.startswith(parsed.audience_reason)
+            )
             tags = set(parsed.tags)
-            if not is_untouched(path, self._origins.get(path), parsed):
+            if not is_unchanged_since_export(path, self._origins.get(path), parsed):
                 tags.update(possible_hashtags(parsed.text or ""))
-                if self.listed[path].comments and _has_words_below(path.read_text("utf-8", "replace")):
+                if self.by_path[path].comments and _has_text_after_comments(
+                    path.read_text("utf-8", "replace")
+                ):
                     warnings += ("the text below its comments is left out; move it above them",)
-            added = readers_of((), tags - set(fields.tags))
+            added_readers = readers_of((), tags - set(fields.tags))
             parsed = replace(
                 parsed,
-                audience=added.audience,
-                audience_reason=added.reason,
+                audience=added_readers.audience,
+                audience_reason=added_readers.reason,
                 circle=None,
                 warnings=warnings,
             )
         elif parsed.media_type != "text/markdown" or not parsed.stated_title:
             parsed = with_fields(parsed, fields)
         if path in self._private:
-            reason, omissions = "it is from a team's export", ((_FOR_NO_TEAM, ""),)
+            reason, omissions = "it is from a team's export", ((_NO_TEAM_CHOSEN, ""),)
             parsed = replace(
                 parsed, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
             )
         return replace(parsed, is_copied=parsed.path is not None)
 
 
-def _has_words_below(text: str) -> bool:
+def _has_text_after_comments(text: str) -> bool:
     """Tell whether a file goes on behind its comments, which are quotations."""
     _, mark, remarks = text.rpartition(REMARKS_MARK)
     return bool(mark) and not remarks.rstrip().rpartition("\n")[2].startswith(">")
 
 
-def _is_export_itself(named: Path) -> bool:
+def _is_export_itself(named_path: Path) -> bool:
     """Tell an export from a folder around it. Windows unpacks a zip into a second folder of its name."""
-    return any(path.is_file() for path in (named, named / INDEX_NAME, named / named.name / INDEX_NAME))
+    return any(
+        path.is_file()
+        for path in (named_path, named_path / INDEX_NAME, named_path / named_path.name / INDEX_NAME)
+    )

@@ -37,7 +37,7 @@ from pknd.storage.store.records.remarks import first_version_id, remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import IMPORTED_COMMENT
 from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.importing.converted_exports import ConvertedExports, Export
+from pknd.transfer.importing.converted_exports import ConvertedExport, ConvertedExports
 from pknd.transfer.importing.ordering import apply_filing
 
 _Pages = list[tuple[TeamFile, ItemState]]
@@ -45,14 +45,16 @@ _ITEM_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 async def restore_wikis(
-    env: Environment, publisher: Publisher, converted: ConvertedExports, batch: bytes | None
+    env: Environment, publisher: Publisher, converted: ConvertedExports, batch_id: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
     for export in converted.exports:
-        if (index := export.out.team) is None:
+        if (index := export.output.team) is None:
             continue
-        pages = await env.store.read(partial(_stored, converted=converted, export=export, index=index))
+        pages = await env.store.read(
+            partial(_find_imported_pages, converted=converted, export=export, index=index)
+        )
         filing = await env.store.read(partial(_plan_tree, index=index, pages=pages))
-        async with aclosing(apply_filing(env.store, publisher, filing, batch)) as steps:
+        async with aclosing(apply_filing(env.store, publisher, filing, batch_id)) as steps:
             async for step in steps:
                 yield step
         new_ids = {file.item: cid_text(state.item) for file, state in pages}
@@ -63,40 +65,42 @@ async def restore_wikis(
             yield Progress(done, len(discussed), "comments")
 
 
-def _stored(db: sqlite3.Connection, converted: ConvertedExports, export: Export, index: TeamIndex) -> _Pages:
-    found = (
+def _find_imported_pages(
+    db: sqlite3.Connection, converted: ConvertedExports, export: ConvertedExport, index: TeamIndex
+) -> _Pages:
+    pages = (
         (file, state_of(db, source.item))
         for name, file in index.files.items()
-        if (source := source_at(db, converted.place(export.out.folder / name)))
+        if (source := source_at(db, converted.stable_path(export.output.folder / name)))
     )
     # The exported page itself has had all this. Anything that it lacks now was taken away.
-    new = ((file, state) for file, state in found if cid_text(state.item) != file.item)
-    return [(file, state) for file, state in new if state.heads and not state.is_trashed]
+    new_pages = ((file, state) for file, state in pages if cid_text(state.item) != file.item)
+    return [(file, state) for file, state in new_pages if state.heads and not state.is_trashed]
 
 
 def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> FolderChanges:
     filing = FolderChanges()
     for file, state in pages:
         tree = state.circle or OWN_TREE
-        for among, is_marked in ((PINS_FOLDER, file.pinned), (TEMPLATES_FOLDER, file.template)):
-            mark = f"{among}/{cid_text(state.item)}"
+        for mark_folder, is_marked in ((PINS_FOLDER, file.pinned), (TEMPLATES_FOLDER, file.template)):
+            mark = f"{mark_folder}/{cid_text(state.item)}"
             if is_marked and state.circle and folder_setting_of(db, tree, mark).title_time < 0:
                 filing.set_folder(tree, mark, title="pinned")
         # The wiki may lie below a folder now. A page may have moved, or the user has shared no folder names.
-        old, new = (file.folder or TOP).rstrip("/"), (state.path or TOP).rstrip("/")
-        if file.attached or not new.endswith(old):
+        old_folder, new_folder = (file.folder or TOP).rstrip("/"), (state.path or TOP).rstrip("/")
+        if file.attached or not new_folder.endswith(old_folder):
             continue
         if file.rank and not state.position.rank and state.path:
             filing.items[state.item] = Placement(path=state.path, rank=file.rank)
-        for path in index.folders.keys() & trail(old or TOP)[1:]:
+        for path in index.folders.keys() & trail(old_folder or TOP)[1:]:
             folder, setting = (
                 index.folders[path],
-                folder_setting_of(db, tree, here := new.removesuffix(old) + path),
+                folder_setting_of(db, tree, new_path := new_folder.removesuffix(old_folder) + path),
             )
             if folder.title and setting.title_time < 0:
-                filing.set_folder(tree, here, title=folder.title)
+                filing.set_folder(tree, new_path, title=folder.title)
             if folder.rank and setting.rank_time < 0:
-                filing.set_folder(tree, here, rank=folder.rank)
+                filing.set_folder(tree, new_path, rank=folder.rank)
     return filing
 
 
@@ -104,13 +108,16 @@ async def _write_comments(
     env: Environment, publisher: Publisher, file: TeamFile, state: ItemState, new_ids: Mapping[str, str]
 ) -> list[str]:
     """Write the comments that a page lacks, and return the problems."""
-    held = (await env.store.read(partial(remarks_on, item=state.item, now=env.now()))).comments
+    stored_comments = (await env.store.read(partial(remarks_on, item=state.item, now=env.now()))).comments
     # A colleague may have imported the same export.
-    written = {cid_text(first_version_id(one.record)): first_version_id(one.record) for one in held}
-    texts = {
-        body.text: first_version_id(one.record)
-        for one in held
-        if isinstance(body := one.record.body, Comment)
+    record_ids = {
+        cid_text(first_version_id(stored.record)): first_version_id(stored.record)
+        for stored in stored_comments
+    }
+    ids_by_text = {
+        body.text: first_version_id(stored.record)
+        for stored in stored_comments
+        if isinstance(body := stored.record.body, Comment)
     }
     draft = partial(
         UnsignedRecord, "comment", state.audience, state.item, preconditions=[not_ended_or_erased(state)]
@@ -119,21 +126,22 @@ async def _write_comments(
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))
         try:
-            body = _body(comment, written.get(comment.reply_to or "", state.heads[0]), new_ids)
-            if comment.id in written or body.text in texts:
-                written[comment.id] = written.get(comment.id) or texts[body.text]
+            body = _build_comment(comment, record_ids.get(comment.reply_to or "", state.heads[0]), new_ids)
+            if comment.id in record_ids or body.text in ids_by_text:
+                record_ids[comment.id] = record_ids.get(comment.id) or ids_by_text[body.text]
             elif await env.store.read(key.get) is None:  # Otherwise it was deleted.
                 [(record, _)] = await publisher.commit(
                     [draft(body=body, in_transaction=partial(key.put, value=True))]
                 )
-                written[comment.id] = record.id
+                record_ids[comment.id] = record.id
                 resolved += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.
         except DomainError as error:
             problems.append(f"a comment by {comment.author} was not imported: {error.message}")
     try:
         if marks := [
-            draft(body=Comment(first, THREAD_MARK_TEXTS[RESOLVED], mark=RESOLVED)) for first in resolved
+            draft(body=Comment(thread_id, THREAD_MARK_TEXTS[RESOLVED], mark=RESOLVED))
+            for thread_id in resolved
         ]:
             await publisher.commit(marks)
     except DomainError as error:
@@ -141,10 +149,10 @@ async def _write_comments(
     return problems
 
 
-def _body(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comment:
+def _build_comment(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comment:
     """Draft a comment. The user signs it, so its first line names its writer, if there is room."""
     quote = to_record_quote(comment.quote) if comment.quote else None
-    words = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
-    text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{words}"
-    fitting = text if len(text.encode()) <= TEXT_BYTES else quote_prefix(quote) + words
-    return Comment(about, validate_text(fitting, "comment"), quote=quote)
+    comment_text = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
+    text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{comment_text}"
+    final_text = text if len(text.encode()) <= TEXT_BYTES else quote_prefix(quote) + comment_text
+    return Comment(about, validate_text(final_text, "comment"), quote=quote)

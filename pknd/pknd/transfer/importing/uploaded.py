@@ -22,7 +22,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.sources.uploads import forget_uploaded
-from pknd.transfer.importing.placing import forget_import_top
+from pknd.transfer.importing.folder_planning import forget_import_root
 
 
 class UploadFolders:
@@ -44,39 +44,44 @@ class UploadFolders:
         def forget(db: sqlite3.Connection) -> None:
             forget_uploaded(db, folder)
             for path in imported:
-                forget_import_top(db, path)
+                forget_import_root(db, path)
 
         await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
         if imported:
             with suppress(DiskFull):
                 await self._env.store.write(forget)
 
-    async def landing(self, folder: Path, audience: str, target: str) -> str:
+    async def choose_destination(self, folder: Path, audience: str, target: str) -> str:
         """Choose the place of a folder that was dropped on `target`: below it, unless it is a copy of it."""
-        below = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
-        if below.split("/")[-1] == target.split("/")[-1]:
+        subfolder = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
+        if subfolder.split("/")[-1] == target.split("/")[-1]:
             return target
-        texts, readers = (
-            await asyncio.to_thread(_texts_in, folder),
+        texts, audience_id = (
+            await asyncio.to_thread(_list_page_files, folder),
             find_audience(self._publisher.people, audience),
         )
 
-        def matches(db: sqlite3.Connection, into: str) -> int:
-            files = {at: (typed_path(f"{into}/{path}") or TOP, name) for at, (path, name) in enumerate(texts)}
-            return len(find_ended_files(db, readers, files).union(match_files(db, readers, files)))
+        def count_matches(db: sqlite3.Connection, destination: str) -> int:
+            files = {
+                index: (typed_path(f"{destination}/{path}") or TOP, name)
+                for index, (path, name) in enumerate(texts)
+            }
+            return len(find_ended_files(db, audience_id, files).union(match_files(db, audience_id, files)))
 
-        here, there = await self._env.store.read(lambda db: (matches(db, target), matches(db, below)))
-        if not there and await asyncio.to_thread(recognise, folder) is not None:
+        target_matches, subfolder_matches = await self._env.store.read(
+            lambda db: (count_matches(db, target), count_matches(db, subfolder))
+        )
+        if not subfolder_matches and await asyncio.to_thread(recognise, folder) is not None:
             return target
-        return target if here > max(there, 1, len(texts) / 2) else below
+        return target if target_matches > max(subfolder_matches, 1, len(texts) / 2) else subfolder
 
 
-def _texts_in(folder: Path) -> list[tuple[str, str]]:
+def _list_page_files(folder: Path) -> list[tuple[str, str]]:
     """List the files that become pages, each with its subfolder and its item's name."""
-    found = (path.relative_to(folder) for path in folder.rglob("*"))
+    relative_paths = (path.relative_to(folder) for path in folder.rglob("*"))
     return [
-        ("/".join(one.parts[:-1]), page_name(one) if may_convert(one) else one.name)
-        for one in found
-        if (may_convert(one) or one.suffix.lower() in NOTE_SUFFIXES)
-        and not any(part.startswith(".") for part in one.parts)
+        ("/".join(path.parts[:-1]), page_name(path) if may_convert(path) else path.name)
+        for path in relative_paths
+        if (may_convert(path) or path.suffix.lower() in NOTE_SUFFIXES)
+        and not any(part.startswith(".") for part in path.parts)
     ]

@@ -11,8 +11,8 @@ from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.parsed_content import ParsedContent
 
-_MARK = ".obsidian"
-_NOTE = "text/markdown"
+_VAULT_MARKER = ".obsidian"
+_MARKDOWN_TYPE = "text/markdown"
 
 
 class VaultFolders:
@@ -21,14 +21,14 @@ class VaultFolders:
     def __init__(self) -> None:
         self._tags: dict[str, str | None] = {}
 
-    def filed(self, path: Path, parsed: ParsedContent) -> ParsedContent:
+    def with_folder_tag(self, path: Path, parsed: ParsedContent) -> ParsedContent:
         """Add the tag of its folder to a new note; blocking. Notes that were imported before have none, and
         stay unchanged."""
-        if parsed.media_type != _NOTE:
+        if parsed.media_type != _MARKDOWN_TYPE:
             return parsed
         folder = str(path).removesuffix(path.name)
         if folder not in self._tags:
-            self._tags[folder] = _tag_of(path.parent)
+            self._tags[folder] = _folder_tag(path.parent)
         tag = self._tags[folder]
         # A note that is shared has no tag that would keep it private.
         if tag is None or readers_of((), (tag,)).audience is not None:
@@ -36,8 +36,10 @@ class VaultFolders:
         return with_tag(parsed, tag)
 
 
-def _tag_of(folder: Path) -> str | None:
-    vault = next((one for one in (folder, *folder.parents) if (one / _MARK).is_dir()), None)
+def _folder_tag(folder: Path) -> str | None:
+    vault = next(
+        (ancestor for ancestor in (folder, *folder.parents) if (ancestor / _VAULT_MARKER).is_dir()), None
+    )
     return None if vault is None else nested_tag(folder.relative_to(vault).parts)
 
 

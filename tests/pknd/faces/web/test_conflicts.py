@@ -49,7 +49,7 @@ async def team_page(ann: Daemon, text: str = TEXT) -> str:
 
 
 async def exported(daemon: Daemon, folder: Path, *, everybody: bool = False) -> ExportSummary:
-    steps = daemon.transfer.exports.markdown(ExportRequest(str(folder), everybody, timeout_ms=100))
+    steps = daemon.transfer.exports.export_markdown(ExportRequest(str(folder), everybody, timeout_ms=100))
     [summary] = [one async for one in steps if isinstance(one, ExportSummary)]
     return summary
 
@@ -305,7 +305,7 @@ async def test_a_site_has_the_order_of_the_tree_and_the_merged_texts(anna: Insid
         MoveRequest(folder="bread", title="Our loaves"),
     ):
         _ = [step async for step in daemon.library.collections.move(move)]
-    _ = [step async for step in daemon.transfer.exports.site(SiteRequest(str(tmp_path / "site")))]
+    _ = [step async for step in daemon.transfer.exports.export_site(SiteRequest(str(tmp_path / "site")))]
     contents = (tmp_path / "site" / "contents.html").read_text()
     assert re.findall("Our loaves|Spelt|Dark rye", contents) == ["Our loaves", "Spelt", "Dark rye"]
     page = (tmp_path / "site" / re.findall(r'href="([^"]+)">Dark rye', contents)[0]).read_text()
@@ -313,7 +313,7 @@ async def test_a_site_has_the_order_of_the_tree_and_the_merged_texts(anna: Insid
     assert "<input" not in page and "<button" not in page
 
     bundle = tmp_path / "bread.car"
-    _ = [step async for step in daemon.transfer.exports.bundle(BundleRequest(str(bundle)))]
+    _ = [step async for step in daemon.transfer.exports.export_bundle(BundleRequest(str(bundle)))]
     async with Inside("Ben", tmp_path).running() as ben:
         await ben.social.people.trust(did_key(daemon.social.people.view.me), petname="Anna")
         _ = [step async for step in ben.transfer.work.import_paths(ImportRequest((str(bundle),)))]

@@ -19,7 +19,7 @@ from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.work import ImportRequest
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, atom_text
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, render_atom
 from tests.support.feeds import BASE, read
 from tests.support.harness import running
 from tests.support.inside import Inside
@@ -52,9 +52,9 @@ def write_notes(folder: Path) -> None:
 @pytest.mark.slow
 def test_any_text_gives_a_valid_feed() -> None:
     odd = AtomEntry("pkn:1", "a\x00\ud800 <b> & \x0b", 0, 2**48, "", html="<p>\x01&amp;</p>", tags=("a\x02",))
-    found = read(atom_text(AtomFeed("did:key:z6?tag=a", "\x07", "", [odd]), now=0))
+    found = read(render_atom(AtomFeed("did:key:z6?tag=a", "\x07", "", [odd]), now=0))
     assert (found.entries[0].text, found.entries[0].author) == ("�&", "Unknown")
-    assert not read(atom_text(AtomFeed("did:key:z6", "Empty", "Ann", []), now=1_800_000_000_000)).entries
+    assert not read(render_atom(AtomFeed("did:key:z6", "Empty", "Ann", []), now=1_800_000_000_000)).entries
 
 
 @pytest.mark.slow

@@ -10,10 +10,10 @@ from pkn_protocol.records.ids import cid_text, dag_cbor_cid
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.transfer.exporting.file_names import NAME_BYTES, FreePaths, portable_name
+from pknd.transfer.exporting.file_names import MAX_NAME_BYTES, PathAllocator, portable_name
 from pknd.transfer.exporting.folder import ExportFolder
-from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.relative_links import Target, with_relative_links
+from pknd.transfer.exporting.last_copies import LastCopyChecker
+from pknd.transfer.exporting.relative_links import LinkTarget, with_relative_links
 from tests.support.failing_reads import failing
 
 ONE, OTHER = dag_cbor_cid(b"one"), dag_cbor_cid(b"other")
@@ -36,13 +36,14 @@ def test_a_title_becomes_a_name_for_every_disk(title: str, name: str) -> None:
 
 
 def test_long_names_and_twins_keep_their_ending_and_fit() -> None:
-    free = FreePaths()
+    free = PathAllocator()
     paths = [
-        free.take(portable_name(name + ".pdf")) for name in ["北" * 300, "北" * 300, "a", "A", "á", "a\u0301"]
+        free.allocate(portable_name(name + ".pdf"))
+        for name in ["北" * 300, "北" * 300, "a", "A", "á", "a\u0301"]
     ]
     assert paths[2:] == ["a.pdf", "A (2).pdf", "á.pdf", "á (2).pdf"]
-    assert all(path.endswith(".pdf") and len(path.encode()) <= NAME_BYTES for path in paths)
-    assert [free.take("b"), free.take("B/c"), free.take("b_/d")] == ["b", "B_/c", "B_/d"]
+    assert all(path.endswith(".pdf") and len(path.encode()) <= MAX_NAME_BYTES for path in paths)
+    assert [free.allocate("b"), free.allocate("B/c"), free.allocate("b_/d")] == ["b", "B_/c", "B_/d"]
 
 
 @pytest.mark.needs("posix")
@@ -55,7 +56,7 @@ async def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path, en
     (out / "link.md").symlink_to(elsewhere / "x.md")
 
     def export(text: bytes, *names: str) -> ExportFolder:
-        folder = ExportFolder(out, LastCopies(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {})))
+        folder = ExportFolder(out, LastCopyChecker(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {})))
         for name in names:
             folder.write(name, None, text, time=1)
         folder.finish()
@@ -63,30 +64,33 @@ async def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path, en
 
     names = ("a.md", "b/c.md", "mine.md", "linked/a.md", "link.md")
     first = export(b"one", *names)
-    assert (first.written, {one.path for one in first.kept}) == (2, {"mine.md", "linked/a.md", "link.md"})
+    assert (first.written, {one.path for one in first.untouched_files}) == (
+        2,
+        {"mine.md", "linked/a.md", "link.md"},
+    )
     assert (out / "mine.md").read_text() == "mine" and not list(elsewhere.iterdir())
     (out / "a.md").write_text("edited")
     second = export(b"two", "a.md", "b/c.md")
-    assert (second.written, [one.path for one in second.kept]) == (1, ["a.md"])
+    assert (second.written, [one.path for one in second.untouched_files]) == (1, ["a.md"])
     assert (out / "a.md").read_text() == "edited"
     # An edited file stays, also when its item is gone.
     last = export(b"two")
-    assert (last.removed, [one.path for one in last.kept]) == (1, ["a.md"])
+    assert (last.removed, [one.path for one in last.untouched_files]) == (1, ["a.md"])
     assert not (out / "b").exists()
 
 
 def test_links_lead_from_file_to_file_and_stay_where_they_do() -> None:
     targets = [
-        Target(ONE, "One [1]", "sub/One.md"),
-        Target(OTHER, "Picture", "p q.png"),
+        LinkTarget(ONE, "One [1]", "sub/One.md"),
+        LinkTarget(OTHER, "Picture", "p q.png"),
     ]
     text = f"[[one|it]] pkn:{cid_text(ONE)} ![p](img/p%20q.png) [w](https://a.b) `[[one]]` [t](one.md#part)"
     written, rest = with_relative_links(
         text,
         "sub/text.md",
         targets,
-        meant={"[[one|it]]": ONE, "one.md#part": ONE, "img/p%20q.png": OTHER},
-        leads_to=lambda href: None,
+        item_by_link={"[[one|it]]": ONE, "one.md#part": ONE, "img/p%20q.png": OTHER},
+        resolve_link=lambda href: None,
     )
     assert written == (
         "[[One|it]] [One \\[1\\]](One.md) ![p](../p%20q.png) [w](https://a.b) `[[one]]` [t](One.md#part)"
@@ -95,7 +99,7 @@ def test_links_lead_from_file_to_file_and_stay_where_they_do() -> None:
 
 
 async def test_a_locked_manifest_makes_no_export_forget_its_files(tmp_path: Path, env: Environment) -> None:
-    out, copies = tmp_path / "out", LastCopies(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {}))
+    out, copies = tmp_path / "out", LastCopyChecker(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {}))
     first = ExportFolder(out, copies)
     first.write("posts/retracted.html", None, b"Oops", time=1)
     first.finish()

@@ -23,7 +23,7 @@ from pknd.formats.capture.syntax.links import found_links
 from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import ItemFilter, list_items, stored_versions
-from pknd.transfer.exporting.file_names import NAME_BYTES
+from pknd.transfer.exporting.file_names import MAX_NAME_BYTES
 from tests.support.authoring import PAGE, keep
 from tests.support.folders import write
 from tests.support.inside import Inside
@@ -70,7 +70,7 @@ def gardens(draw: st.DrawFn) -> dict[str, bytes]:
 
 
 def _path(folder: str, name: str, ending: str) -> str:
-    while len((name + ending).encode()) > NAME_BYTES:
+    while len((name + ending).encode()) > MAX_NAME_BYTES:
         name = name[:-1]
     return f"{folder}/{name}{ending}" if folder else name + ending
 

@@ -47,7 +47,7 @@ async def teams(anna, tmp_path):
 
 async def exported(anna, path, **more):
     request = ExportRequest(str(path), **{"circle": "old", **more})
-    return [step async for step in anna.daemon.transfer.exports.markdown(request)][-1]
+    return [step async for step in anna.daemon.transfer.exports.export_markdown(request)][-1]
 
 
 async def wiki(anna, team):

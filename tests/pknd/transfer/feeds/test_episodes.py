@@ -56,7 +56,7 @@ def feed(more: str = "") -> bytes:
 
 async def follow(daemon: Daemon, site: Site) -> str:
     await daemon.transfer.feeds.add(AddFeedRequest(site.url("/")))
-    return (await daemon.transfer.feeds.entries(EntryFilter())).entries[0].item.item
+    return (await daemon.transfer.feeds.list_entries(EntryFilter())).entries[0].item.item
 
 
 async def download(daemon: Daemon, item: str, *, transcript: bool = False) -> Download:
@@ -274,7 +274,7 @@ async def test_a_feeds_password_goes_only_to_its_own_origin(anna: Inside, site: 
         await anna.daemon.transfer.feeds.add(
             AddFeedRequest(site.url("/").replace("://", "://ann:se%40cret@"))
         )
-        item = (await anna.daemon.transfer.feeds.entries(EntryFilter())).entries[0].item.item
+        item = (await anna.daemon.transfer.feeds.list_entries(EntryFilter())).entries[0].item.item
         assert (await download(anna.daemon, item)).size == len(SOUND)
         assert ["Basic YW5uOnNlQGNyZXQ=" in request for request in site.requests] == [True] * 4
         assert ["Authorization" in request for request in other.requests] == [False]
@@ -305,7 +305,7 @@ async def test_a_show_moves_once_its_new_address_has_caught_up(anna: Inside, sit
     ):
         site.answers["/new"] = answer
         await refreshed(anna.daemon)
-        [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+        [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
         assert followed.url == site.url(path)
     assert followed.entries == 3
 
@@ -330,7 +330,7 @@ async def test_a_paid_show_does_not_move_to_the_public_one(
     site.answers["/public"] = told(rss(*map(entry, public)))
     await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url(paid)))
     await refreshed(anna.daemon)
-    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
     assert (followed.url, followed.entries) == (site.url(paid), 2)
     assert f"add {site.url('/public')} if" in (followed.problem or "")
 
@@ -365,7 +365,7 @@ async def test_a_refused_move_is_shown_and_tried_once_a_day(
     await keep_up(anna, 1)
     await refreshed(anna.daemon)
     await settle()
-    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
     assert (followed.url, followed.problem) == (site.url("/new"), None)
 
 
@@ -376,7 +376,7 @@ async def test_a_show_with_a_password_does_not_move_to_another_site(anna: Inside
             rss(f"<itunes:new-feed-url>{public.url('/')}</itunes:new-feed-url>", entry(1))
         )
         await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url("/").replace("://", "://anna:pw@")))
-        [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+        [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
         assert followed.entries == 1 and not public.requests
 
 
@@ -393,7 +393,7 @@ async def test_old_episodes_that_were_never_taken_come_without_news(anna: Inside
     site.answers["/"] = told(rss(*map(episode, range(138)), new))
     await refreshed(anna.daemon)
     await settle()
-    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
     assert (followed.entries, followed.unread) == (138, 100)
 
 
@@ -406,5 +406,5 @@ async def test_old_episodes_are_no_news_in_place_of_deleted_ones(anna: Inside, s
     site.answers["/"] = told(rss(*episodes))
     await refreshed(anna.daemon)
     await settle()
-    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
     assert followed.unread == 99

@@ -26,7 +26,7 @@ from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.sources.feeds import StoredFeed
-from pknd.transfer.feeds.opml import opml_of
+from pknd.transfer.feeds.opml import render_opml
 from tests.support.authoring import finds, friends, reaches, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -55,7 +55,7 @@ async def entries_of(daemon: Daemon) -> dict[str, ItemSummary]:
 
 
 async def only_feed(daemon: Daemon) -> Feed:
-    [feed] = (await daemon.transfer.feeds.feeds()).feeds
+    [feed] = (await daemon.transfer.feeds.list_feeds()).feeds
     return feed
 
 
@@ -196,9 +196,9 @@ async def test_lists_of_feeds_go_in_and_out(tmp_path: Path, site: Site) -> None:
         added = await daemon.transfer.feeds.add(AddFeedRequest(path=str(path)))
         assert (len(added.added), added.refused) == (2, ("ftp://a",))
         await settle()
-        assert [one.title for one in (await daemon.transfer.feeds.feeds()).feeds] == ["A", "B"]
+        assert [one.title for one in (await daemon.transfer.feeds.list_feeds()).feeds] == ["A", "B"]
         assert (await entries_of(daemon))["Entry 1"].tags == ("Sea-birds",)
-        path.write_text((await daemon.transfer.feeds.exported()).opml)
+        path.write_text((await daemon.transfer.feeds.export_opml()).opml)
         again = await daemon.transfer.feeds.add(AddFeedRequest(path=str(path)))
         assert not again.added
         assert [one.tags for one in again.known] == [("Sea-birds",)] * 2
@@ -219,7 +219,7 @@ async def test_an_import_follows_a_list_of_feeds(tmp_path: Path, site: Site) -> 
 
     async with ann.running() as daemon:
         planned = await asyncio.to_thread(imported, dry_run=True)
-        assert (planned["feeds"], (await daemon.transfer.feeds.feeds()).feeds) == (1, ())
+        assert (planned["feeds"], (await daemon.transfer.feeds.list_feeds()).feeds) == (1, ())
         # An outline without feeds is a file like others.
         done = await asyncio.to_thread(imported, dry_run=False)
         assert (done["feeds"], done["imported"]) == (1, 1)
@@ -239,7 +239,7 @@ async def test_what_is_no_feed_is_refused_with_the_reason(tmp_path: Path, site: 
             with pytest.raises(DomainError) as raised:
                 await daemon.transfer.feeds.add(AddFeedRequest(site.url(path)))
             assert raised.value.code == code
-        assert not (await daemon.transfer.feeds.feeds()).feeds
+        assert not (await daemon.transfer.feeds.list_feeds()).feeds
 
 
 @pytest.mark.slow
@@ -310,7 +310,7 @@ async def test_quiet_moved_and_busy_feeds(tmp_path: Path, site: Site) -> None:
 
         site.answers["/b"] = redirect("/a", "301 Moved Permanently")
         await refreshed(daemon, "2")
-        assert all((one.next or 0) > ann.now() for one in (await daemon.transfer.feeds.feeds()).feeds)
+        assert all((one.next or 0) > ann.now() for one in (await daemon.transfer.feeds.list_feeds()).feeds)
 
         site.answers["/a"] = told(b"", "Retry-After: 600", status="429 Too Many Requests")
         site.requests.clear()
@@ -337,11 +337,11 @@ async def test_too_many_requests_pause_the_whole_host(
         for _ in range(2):
             await refreshed(daemon)
         assert len(site.requests) == 1
-        assert all((feed.next or 0) > ann.now() + 3_500_000 for feed in (await feeds.feeds()).feeds)
+        assert all((feed.next or 0) > ann.now() + 3_500_000 for feed in (await feeds.list_feeds()).feeds)
 
 
 def test_opml_keeps_every_character_that_xml_allows() -> None:
     title = "Le\u00a0Monde\u3000\u0645\u06cc\u200c\u0631 \U0001f469\u200d\U0001f52c"
     title += "\t\n\x85\ue000\U0001faff <&'\""
-    text = opml_of([StoredFeed(1, "http://a/f", title=f"\x00{title}\x0b\ud800\uffff")])
+    text = render_opml([StoredFeed(1, "http://a/f", title=f"\x00{title}\x0b\ud800\uffff")])
     assert etree.fromstring(text.encode()).find("body/outline").get("title") == title

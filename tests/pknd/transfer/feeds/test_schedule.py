@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from pknd.storage.store.sources.feeds import StoredFeed
-from pknd.transfer.feeds.schedule import HOUR_MS, MINUTE_MS, after_failure, after_success, is_due
+from pknd.transfer.feeds.schedule import (
+    HOUR_MS,
+    MINUTE_MS,
+    is_due,
+    schedule_after_failure,
+    schedule_after_success,
+)
 
 NOW = 1_800_000_000_000
 
@@ -12,7 +18,9 @@ def failed(
     feed: StoredFeed, times: int = 1, status: int | None = 503, retry_after: int | None = None
 ) -> StoredFeed:
     for _ in range(times):
-        feed = after_failure(feed, "busy", now=NOW, every=HOUR_MS, status=status, retry_after=retry_after)
+        feed = schedule_after_failure(
+            feed, "busy", now=NOW, default_interval_ms=HOUR_MS, status=status, retry_after=retry_after
+        )
     return feed
 
 
@@ -52,8 +60,10 @@ def test_a_feed_that_has_ended_is_not_looked_at_again() -> None:
 
 
 def test_a_good_look_ends_the_waiting() -> None:
-    feed = after_success(failed(StoredFeed(1, "http://a/f"), 7), now=NOW, every=HOUR_MS, random=0.5)
+    feed = schedule_after_success(
+        failed(StoredFeed(1, "http://a/f"), 7), now=NOW, default_interval_ms=HOUR_MS, random=0.5
+    )
     assert (feed.due, feed.not_before, feed.failures, feed.problem) == (NOW + HOUR_MS, 0, 0, None)
-    early = after_success(feed, now=NOW, every=HOUR_MS, random=0.0).due or 0
-    late = after_success(feed, now=NOW, every=HOUR_MS, random=1.0).due or 0
+    early = schedule_after_success(feed, now=NOW, default_interval_ms=HOUR_MS, random=0.0).due or 0
+    late = schedule_after_success(feed, now=NOW, default_interval_ms=HOUR_MS, random=1.0).due or 0
     assert (early, late) == (NOW + 54 * MINUTE_MS, NOW + 66 * MINUTE_MS)

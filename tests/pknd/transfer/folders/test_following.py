@@ -15,7 +15,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.transfer.folders.attachments import shown_by_waiting
+from pknd.transfer.folders.attachments import find_waiting_attachments
 from pknd.transfer.importing.scan import ImportScan
 from tests.support.folders import KALE, write
 from tests.support.following import REST, Garden, following
@@ -91,7 +91,7 @@ async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> Non
         assert await garden.versions("Kale") == 1
         was = await garden.one.daemon.transfer.folders.unfollow(str(garden.folder))
         assert was.files == 3
-        assert (await garden.one.daemon.transfer.folders.listed()).folders == ()
+        assert (await garden.one.daemon.transfer.folders.list_folders()).folders == ()
 
 
 @pytest.mark.slow
@@ -208,7 +208,9 @@ def test_attached_texts_wait_for_their_note_as_pictures_do(tmp_path: Path) -> No
     files = {"letter.html": '<img src="scan.png">', "scan.png": "", "chat.txt": "See list.txt"}
     others = {"leek.md": LEEK, "list.txt": "Milk"}
     write(tmp_path, {**files, **others, "diary.md": "[a](letter.html) [b](chat.txt) [c](leek.md)"})
-    held = shown_by_waiting([str(tmp_path / name) for name in files | others], [str(tmp_path / "diary.md")])
+    held = find_waiting_attachments(
+        [str(tmp_path / name) for name in files | others], [str(tmp_path / "diary.md")]
+    )
     assert {Path(path).name for path in held} == set(files)
 
 
@@ -256,5 +258,5 @@ async def test_a_finished_draft_gets_the_step_that_takes_its_picture_along(tmp_p
         *_, summary = [step async for step in transfer.work.import_paths(alone)]
         assert isinstance(summary, ImportSummary) and summary.account and summary.account.dead_pictures == 1
         assert not (await garden.state()).notes
-        *_, site = [step async for step in transfer.exports.site(SiteRequest(str(tmp_path / "site")))]
+        *_, site = [step async for step in transfer.exports.export_site(SiteRequest(str(tmp_path / "site")))]
         assert "beans.png" in str(site) and "its file is gone" in str(site)

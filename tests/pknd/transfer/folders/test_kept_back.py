@@ -10,7 +10,7 @@ import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pknd.storage.store.sources import kept_back
-from pknd.transfer.importing import remembering
+from pknd.transfer.importing import kept_back_rows
 from tests.support.folders import imported, write
 from tests.support.following import following
 from tests.support.inside import Inside, until_so
@@ -37,7 +37,7 @@ async def test_an_ignored_file_waits_until_one_step_shares_it(tmp_path):
         await garden.rests()
         assert await garden.shared() == {"Bread", "Soup"}
         assert await garden.kept() == {"journal/monday.md", "journal/tuesday.md"}
-        [alert] = await garden.one.daemon.transfer.folders.alerts()
+        [alert] = await garden.one.daemon.transfer.folders.list_alerts()
         assert "monday.md" in alert.text
         await garden.share("journal/monday.md")
         append(garden.folder / "journal/monday.md", "More.\n")
@@ -48,7 +48,7 @@ async def test_an_ignored_file_waits_until_one_step_shares_it(tmp_path):
         write(garden.folder, {"journal/friday.md": "# Friday\n"})
         await garden.rests()
         assert await garden.shared() == {"Bread", "Soup", "Monday", "Tuesday", "Friday"}
-        assert not await garden.one.daemon.transfer.folders.alerts()
+        assert not await garden.one.daemon.transfer.folders.list_alerts()
 
 
 @pytest.mark.slow
@@ -122,7 +122,7 @@ async def test_naming_a_file_or_stating_its_audience_is_a_yes(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("encoding", "max_read"), [("utf-16", 10), ("utf-8", 0)])
 async def test_an_audience_that_an_ignored_file_had_is_no_yes(tmp_path, monkeypatch, encoding, max_read):
-    monkeypatch.setattr(remembering, "MAX_LOOSE_READ", max_read)
+    monkeypatch.setattr(kept_back_rows, "MAX_SINGLE_FILES_READ", max_read)
     text = ("---\naudience: trusted\n---\n" + BANK).encode(encoding)
     async with following(tmp_path, {**JOURNAL, "bank.own.md": text}) as garden:
         (garden.folder / ".gitignore").unlink()
@@ -132,7 +132,7 @@ async def test_an_audience_that_an_ignored_file_had_is_no_yes(tmp_path, monkeypa
 
 @pytest.mark.slow
 async def test_generated_and_large_trees_wait_as_a_whole(tmp_path, monkeypatch):
-    monkeypatch.setattr(remembering, "MAX_IN_FOLDERS", 4)
+    monkeypatch.setattr(kept_back_rows, "MAX_FOLDER_ENTRIES", 4)
     large = {f"large/{number}.md": f"# Large {number}\n" for number in range(5)}
     files = {**JOURNAL, **large, ".pknignore": "large\n", "node_modules/a/README.md": "# Package\n"}
     async with following(tmp_path, files) as garden:
@@ -228,7 +228,7 @@ async def test_a_conflict_waits_with_its_picture_and_goes_on_by_itself(tmp_path)
         assert await garden.versions("Bread") == 1
         failed = {Path(file.path).name for file in (await garden.state()).failed}
         assert failed == {"bread.md", "loaf.png", "fields.md"}
-        assert [alert.code for alert in await garden.one.daemon.transfer.folders.alerts()] == [
+        assert [alert.code for alert in await garden.one.daemon.transfer.folders.list_alerts()] == [
             "folder-conflict"
         ]
         write(garden.folder, {"bread.md": shown})

@@ -14,7 +14,7 @@ import pytest
 
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 from pknd.transfer.importing import analysis_pool
-from pknd.transfer.importing.analysis_pool import CHARS_FOR_PROCESS, AnalysisPool
+from pknd.transfer.importing.analysis_pool import MIN_CHARS_FOR_PROCESS, AnalysisPool
 from tests.support.harness import Node, running, wait_for
 
 TEXTS = ("Swifts sleep on the wing, in C# too", "Die Vögel schlafen im Flug", "<p>雨燕 \ud800</p>", "", None)
@@ -58,25 +58,27 @@ def comparable(results: Iterable[TextAnalysis]) -> list[object]:
 def test_processes_give_the_results_of_the_daemon_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(analysis_pool, "analyse_items")
     with closing(AnalysisPool(cores=2)) as pool:
-        pool.expect(CHARS_FOR_PROCESS[-1])
+        pool.scale_for(MIN_CHARS_FOR_PROCESS[-1])
         children = started(2)
         first, second = pool.analyse(ITEMS[:70]), pool.analyse(ITEMS[70:])
         assert comparable([*first, *second]) == comparable(analyse_items(ITEMS))
     assert not any(child.is_running() for child in children)
 
 
-@pytest.mark.parametrize(("cores", "chars"), [(1, CHARS_FOR_PROCESS[-1]), (8, CHARS_FOR_PROCESS[0] - 1)])
+@pytest.mark.parametrize(
+    ("cores", "chars"), [(1, MIN_CHARS_FOR_PROCESS[-1]), (8, MIN_CHARS_FOR_PROCESS[0] - 1)]
+)
 def test_one_core_or_little_text_starts_no_process(cores: int, chars: int) -> None:
     with closing(AnalysisPool(cores=cores)) as pool:
-        pool.expect(chars)
+        pool.scale_for(chars)
         assert list(pool.analyse(ITEMS)) == analyse_items(ITEMS)
         assert not processes()
 
 
 @pytest.mark.parametrize("fate", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_lost_process_costs_no_result(fate: signal.Signals) -> None:
-    with closing(AnalysisPool(cores=2, patience_s=0.1)) as pool:
-        pool.expect(CHARS_FOR_PROCESS[0])
+    with closing(AnalysisPool(cores=2, timeout_s=0.1)) as pool:
+        pool.scale_for(MIN_CHARS_FOR_PROCESS[0])
         [child] = started(1)
         child.send_signal(fate)
         assert comparable(pool.analyse(ITEMS)) == comparable(analyse_items(ITEMS))
@@ -86,15 +88,15 @@ def test_a_lost_process_costs_no_result(fate: signal.Signals) -> None:
 def test_a_missing_interpreter_costs_no_result(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
     with closing(AnalysisPool(cores=2)) as pool:
-        pool.expect(CHARS_FOR_PROCESS[0])
+        pool.scale_for(MIN_CHARS_FOR_PROCESS[0])
         assert list(pool.analyse(ITEMS)) == analyse_items(ITEMS)
 
 
 def test_a_closed_pool_gives_its_results_and_starts_no_process() -> None:
     with closing(AnalysisPool(cores=2)) as pool:
-        pool.expect(CHARS_FOR_PROCESS[0])
+        pool.scale_for(MIN_CHARS_FOR_PROCESS[0])
         results = pool.analyse(ITEMS)
-    pool.expect(CHARS_FOR_PROCESS[0])
+    pool.scale_for(MIN_CHARS_FOR_PROCESS[0])
     assert comparable(results) == comparable(analyse_items(ITEMS))
     assert not processes()
 
@@ -104,7 +106,7 @@ def test_a_large_import_is_found_and_leaves_no_process(tmp_path: Path) -> None:
     notes = tmp_path / "notes"
     notes.mkdir()
     for number in range(10):
-        text = f"# Note {number}\n\n" + "swifts fly " * (CHARS_FOR_PROCESS[0] // 100) + f"nest{number}box"
+        text = f"# Note {number}\n\n" + "swifts fly " * (MIN_CHARS_FOR_PROCESS[0] // 100) + f"nest{number}box"
         (notes / f"{number}.md").write_text(text, encoding="utf-8")
     anna = Node("Anna", tmp_path)
     with running(anna):

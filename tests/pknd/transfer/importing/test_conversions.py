@@ -122,7 +122,7 @@ async def test_a_covered_picture_is_not_shared_without_a_warning(tmp_path: Path)
     write(folder, {"guide.docx": guide})
     async with ann.running() as daemon:
         await settle()
-        assert "picture 1" in (await daemon.transfer.folders.listed()).folders[0].failed[0].error
+        assert "picture 1" in (await daemon.transfer.folders.list_folders()).folders[0].failed[0].error
         with pytest.raises(DomainError, match=r"guide\.docx: a shape"):
             await daemon.library.items.publish(
                 PublishRequest(str(folder / "guide.docx"), kind=Kind.PAGE, can_ask=True)
@@ -133,7 +133,7 @@ async def test_a_covered_picture_is_not_shared_without_a_warning(tmp_path: Path)
             assert summary["imported"] == 3 and "guide.docx" in summary["cautions"][0]["path"]
             assert str(summary).count("picture 1") == 1
         await settle(seconds=30)
-        assert not (await daemon.transfer.folders.listed()).folders[0].failed
+        assert not (await daemon.transfer.folders.list_folders()).folders[0].failed
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ import pytest
 
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.transfer.importing.sites import Sites
+from pknd.transfer.importing.sites import SiteFinder
 from tests.support.folders import write
 
 FIELDS = "---\ntitle: A\ndescription: \npublished: true\ndate: 2023-05-25T22:35:46.343Z\ntags: \n---\n"
@@ -15,7 +15,7 @@ AZURE, GITBOOK, MKDOCS = {".order": "Night-Jobs"}, {".gitbook.yaml": ""}, {"mkdo
 
 def page(folder, site, text):
     path = write(folder, {**site, "Night-Jobs.md": text.encode()}) / "Night-Jobs.md"
-    return Sites([folder], as_pages=True).translated(path, capture_file(path))
+    return SiteFinder([folder], as_pages=True).translate_page(path, capture_file(path))
 
 
 @pytest.mark.parametrize("line_end", ["\n", "\r\n"])
@@ -65,13 +65,17 @@ def test_a_page_keeps_the_title_that_people_knew(tmp_path, site, title):
 def test_build_files_stay_out_of_a_wiki_of_any_generator(tmp_path):
     (tmp_path / "package.json").touch()
     names = ["package.json", "vite.config.mts", "prices.json", "requirements.txt", "brand/favicon.ico"]
-    assert [one for one in names if Sites([tmp_path], as_pages=True).holds_back(tmp_path / one)] == names[:2]
-    assert not Sites([tmp_path]).holds_back(tmp_path / "package.json")
+    assert [
+        one for one in names if SiteFinder([tmp_path], as_pages=True).is_unused_scaffolding(tmp_path / one)
+    ] == names[:2]
+    assert not SiteFinder([tmp_path]).is_unused_scaffolding(tmp_path / "package.json")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_a_repositorys_tools_stay_out_and_a_guides_scripts_come_along(tmp_path, encoding):
     (tmp_path / "package.json").write_text('{"scripts": {"test": "node ./bin/links.js"}}', encoding)
     names = ["build.js", "Makefile", "bin/links.js", "prices.js", "build.md", "guide/build.js", "bin/vpn.sh"]
-    assert [one for one in names if Sites([tmp_path], as_pages=True).holds_back(tmp_path / one)] == names[:3]
-    assert not Sites([tmp_path / "build.js"], as_pages=True).holds_back(tmp_path / "build.js")
+    assert [
+        one for one in names if SiteFinder([tmp_path], as_pages=True).is_unused_scaffolding(tmp_path / one)
+    ] == names[:3]
+    assert not SiteFinder([tmp_path / "build.js"], as_pages=True).is_unused_scaffolding(tmp_path / "build.js")

@@ -88,7 +88,7 @@ async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter
         with failing(folder, name, turn) as reads:
             if how == "followed":
                 await settle()
-                [state] = (await ann.daemon.transfer.folders.listed()).folders
+                [state] = (await ann.daemon.transfer.folders.list_folders()).folders
                 # After a single failure a file may be resting again.
                 is_told = "It is locked" in str(state.failed) or bool(turn and state.waiting)
             else:
@@ -200,7 +200,7 @@ async def test_the_status_names_the_file_that_a_folder_waits_for(tmp_path: Path,
     with failing(folder, name):
         async with ann.running():
             await settle(seconds=30)
-            [alert] = await ann.daemon.transfer.folders.alerts()
+            [alert] = await ann.daemon.transfer.folders.list_alerts()
             assert name in alert.text and set(await items(ann)) == {"Kale"}
             async with browser_of(ann.daemon) as browser:
                 assert f"{name}, which cannot be read" in (await browser.get("/"))[1]

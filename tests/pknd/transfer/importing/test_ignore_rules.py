@@ -87,7 +87,7 @@ async def test_a_shared_file_that_the_rules_now_cover_is_told_once(tmp_path: Pat
     for told in (["B.md"], []):
         async with ann.running() as daemon:
             await settle()
-            assert len(await daemon.transfer.folders.alerts()) == len(told)
-            [state] = (await daemon.transfer.folders.listed()).folders
+            assert len(await daemon.transfer.folders.list_alerts()) == len(told)
+            [state] = (await daemon.transfer.folders.list_folders()).folders
             assert [Path(left.path).name for left in state.left] == told
-            assert not await daemon.transfer.folders.alerts()
+            assert not await daemon.transfer.folders.list_alerts()

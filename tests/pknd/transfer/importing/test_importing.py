@@ -15,12 +15,12 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items
-from pknd.transfer.importing.batches import BATCH
+from pknd.transfer.importing.batches import BATCH_FILES
 from tests.support.inside import Inside
 
 pytestmark = pytest.mark.slow
 
-FILES = 2 * BATCH + 7
+FILES = 2 * BATCH_FILES + 7
 
 
 def text_of(number: int) -> str:

@@ -53,7 +53,7 @@ async def test_items_follow_their_files_and_otherwise_stay_where_they_were_put(a
     assert (summary["imported"], summary["moved"], summary["notes"]) == (1, 1, [])
     assert await folders(daemon) == {"Welcome": "/", "Leave": "/people", "Tax": "/it/us", "VPN": "/it"}
 
-    await done(daemon.transfer.exports.markdown(ExportRequest(str(tmp_path / "out"))))
+    await done(daemon.transfer.exports.export_markdown(ExportRequest(str(tmp_path / "out"))))
     assert "(people/leave.md)" in (tmp_path / "out/README.md").read_text("utf-8")
     assert (tmp_path / "out/it/us/tax.md").exists()
 

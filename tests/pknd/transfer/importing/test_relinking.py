@@ -21,7 +21,7 @@ from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVe
 from pknd.library.sources.planning import AudienceRules
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import SourceFile
-from pknd.transfer.importing.relinking import parts
+from pknd.transfer.importing.relinking import split_into_batches
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 from tests.support.inside import Inside
 
@@ -77,6 +77,6 @@ def test_what_is_read_at_once_is_bounded_in_bytes() -> None:
         file = SourceFile(Path(f"/{number}.md"), b"")
         scan.files[number] = ScannedFile(number, file, size, AudienceRules("trusted"))
         late.append(number)
-    found = list(parts(scan, late))
+    found = list(split_into_batches(scan, late))
     assert [one for part in found for one in part] == late
     assert [len(part) for part in found] == [1, 1, 1, 100, 100, 50]

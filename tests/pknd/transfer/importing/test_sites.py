@@ -10,7 +10,7 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.html.rendering import markdown_html
-from pknd.transfer.importing.sites import Sites
+from pknd.transfer.importing.sites import SiteFinder
 from tests.support.folders import imported, items, write
 from tests.support.inside import until_so
 from tests.support.page import anna
@@ -51,7 +51,7 @@ async def shown(anna, title):
 
 
 def translated(folder, name):
-    found = Sites([folder], as_pages=True).translated(folder / name, capture_file(folder / name))
+    found = SiteFinder([folder], as_pages=True).translate_page(folder / name, capture_file(folder / name))
     return found.text, [name for _, name in found.omissions]
 
 
@@ -373,5 +373,5 @@ def test_a_theme_stays_out_wherever_its_site_lies(tmp_path, named):
         "guide/a.js",
     }
     source = write(tmp_path / "repository" / "src", dict.fromkeys(theme | content, "Words"))
-    sites = Sites([tmp_path / named], as_pages=True)
-    assert {name for name in theme | content if sites.holds_back(source / name)} == theme
+    sites = SiteFinder([tmp_path / named], as_pages=True)
+    assert {name for name in theme | content if sites.is_unused_scaffolding(source / name)} == theme

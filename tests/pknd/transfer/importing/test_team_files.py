@@ -182,7 +182,7 @@ async def test_an_item_without_a_source_is_found_by_its_folder_and_name(ann, ben
     write(book, {"leave.md": LEAVE})
 
     async def notes():
-        [folder] = (await ann.daemon.transfer.folders.listed()).folders
+        [folder] = (await ann.daemon.transfer.folders.list_folders()).folders
         return ["--again" in one.note for one in folder.notes], folder.failed
 
     await until_so("the follower's note", notes, ([True], ()))

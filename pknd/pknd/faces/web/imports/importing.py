@@ -85,7 +85,9 @@ async def _receive(request: web.Request) -> web.StreamResponse:
         return go_to(f"/import/{key}")
     # The first folder of an empty tree is the wiki itself.
     if paths == inner and tree.levels[0].children:
-        into = await face.transfer.work.uploads.landing(inner[0], tree.circle or PRIVATE, tree.folder.path)
+        into = await face.transfer.work.uploads.choose_destination(
+            inner[0], tree.circle or PRIVATE, tree.folder.path
+        )
         wanted = replace(wanted, folder=into[1:] or None)
     uploads.run(key, wanted, request)
     return go_to(f"/import/{key}")

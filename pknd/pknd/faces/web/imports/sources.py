@@ -111,13 +111,16 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
 
 async def _feeds(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
-    return face.render(request, "feeds.html", feeds=(await face.transfer.feeds.feeds()).feeds, **told)
+    return face.render(request, "feeds.html", feeds=(await face.transfer.feeds.list_feeds()).feeds, **told)
 
 
 async def _entries(request: web.Request) -> web.Response:
     face, query = request.app[FACE], request.query
     wanted = EntryFilter(query.get("feed") or None, bool(query.get("unread")), _LISTED, number(query, "from"))
-    found, feeds = await face.transfer.feeds.entries(wanted), (await face.transfer.feeds.feeds()).feeds
+    found, feeds = (
+        await face.transfer.feeds.list_entries(wanted),
+        (await face.transfer.feeds.list_feeds()).feeds,
+    )
     feed = next((one for one in feeds if str(one.number) == wanted.feed), None)
     return face.render(request, "entries.html", found=found, wanted=wanted, feed=feed)
 
@@ -158,7 +161,7 @@ async def _remove_feed(face: Face, fields: _Fields) -> dict[str, object]:
 
 
 async def _opml(request: web.Request) -> web.Response:
-    listed = await request.app[FACE].transfer.feeds.exported()
+    listed = await request.app[FACE].transfer.feeds.export_opml()
     return web.Response(
         text=listed.opml, content_type="text/x-opml", headers={"Content-Disposition": "attachment"}
     )
@@ -186,7 +189,7 @@ async def _folders(request: web.Request, **told: Any) -> web.Response:
     if len(circles := set(await _circles(face)) - face.pairs().keys()) == 1:
         told["preselected"] = circles.pop()
     return face.render(
-        request, "folders.html", folders=(await face.transfer.folders.listed()).folders, **told
+        request, "folders.html", folders=(await face.transfer.folders.list_folders()).folders, **told
     )
 
 
@@ -254,7 +257,9 @@ def _folder(fields: _Fields) -> str:
 
 
 async def _followed(face: Face, path: str) -> FollowedFolder | None:
-    return next((one for one in (await face.transfer.folders.listed()).folders if one.path == path), None)
+    return next(
+        (one for one in (await face.transfer.folders.list_folders()).folders if one.path == path), None
+    )
 
 
 async def _is_for_circle(face: Face, fields: _Fields) -> bool:

@@ -34,7 +34,7 @@ async def _feed(request: web.Request) -> web.StreamResponse:
 async def _content(request: web.Request) -> web.StreamResponse:
     first, last = byte_range(request)
     try:
-        content = await request.app[FACE].transfer.own_feeds.content(
+        content = await request.app[FACE].transfer.own_feeds.read_content(
             _secret(request), request.match_info["item"], first=first, last=last
         )
     except DomainError as error:

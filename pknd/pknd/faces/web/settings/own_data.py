@@ -62,7 +62,7 @@ async def _export(request: web.Request) -> web.StreamResponse:
     async with _scratch(face) as folder:
         notes = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
         wanted = ExportRequest(str(notes), everybody, circle=team)
-        async with aclosing(face.transfer.exports.markdown(wanted)) as steps:
+        async with aclosing(face.transfer.exports.export_markdown(wanted)) as steps:
             [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
         if team:
             if not summary.items:

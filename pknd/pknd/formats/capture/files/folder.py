@@ -69,10 +69,10 @@ def waiting_file(path: Path, root: Path, cause: OSError) -> FoundFile:
 class KnownFiles(Protocol):
     """Cache of the files seen in an earlier folder scan, so that a later scan can skip unchanged files."""
 
-    def enter(self, folder: str) -> None:
+    def record_folder(self, folder: str) -> None:
         """Note that the current scan has found `folder`. Called before the folder's files are checked."""
 
-    def kept_back(self, folder: str) -> str | None:
+    def kept_back_reason(self, folder: str) -> str | None:
         """Return why a whole folder waits for the user's yes, or None if it does not."""
 
     def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
@@ -180,12 +180,12 @@ class _Walk:
         if reason is not None:
             yield reason.of(parent, self.root)
             return
-        if level and self.known is not None and (why := self.known.kept_back(folder)):
+        if level and self.known is not None and (why := self.known.kept_back_reason(folder)):
             yield FoundFile(parent, self.root, ignored=why, memory=Memory.TREE, waits=True)
             return
         rules = rules.inside(folder, names)
         if self.known is not None:
-            self.known.enter(folder)
+            self.known.record_folder(folder)
         for entry in entries:
             if entry.name in NEVER_TAKEN:
                 continue

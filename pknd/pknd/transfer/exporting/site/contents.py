@@ -22,29 +22,33 @@ class Chapter:
     parts: Sequence[Chapter] = ()
 
 
-def contents_of(
+def build_table_of_contents(
     db: sqlite3.Connection, owners: Mapping[AuthorId, str], pages: Mapping[Cid, Chapter], *, now: int
 ) -> list[Chapter]:
     """Arrange the pages of a site. Return nothing if they have neither titled folders nor an order."""
     is_arranged = False
 
-    def below(tree: TreeReader, folder: str) -> Iterator[Chapter]:
+    def chapters_below(tree: TreeReader, folder: str) -> Iterator[Chapter]:
         nonlocal is_arranged
-        for one in tree.children(folder):
-            if isinstance(one, Folder):
+        for child in tree.children(folder):
+            if isinstance(child, Folder):
                 # The title of a front page that is not in the site must not get there.
-                fronts = [each for each in tree.entries(one.path, limit=1) if each.title == one.title]
-                title = "" if fronts and fronts[0].item not in pages else one.title
-                parts = list(below(tree, one.path))
-                is_arranged = is_arranged or bool(parts and (title or one.rank))
+                front_pages = [
+                    entry for entry in tree.entries(child.path, limit=1) if entry.title == child.title
+                ]
+                title = "" if front_pages and front_pages[0].item not in pages else child.title
+                parts = list(chapters_below(tree, child.path))
+                is_arranged = is_arranged or bool(parts and (title or child.rank))
                 # The name of an untitled folder comes from the user's disk, and was not written for visitors.
                 yield from [Chapter(title, parts=parts)] if title and parts else parts
-            elif one.item in pages:
-                is_arranged = is_arranged or one.rank is not None
-                yield pages[one.item]
+            elif child.item in pages:
+                is_arranged = is_arranged or child.rank is not None
+                yield pages[child.item]
 
     trees = [
-        Chapter(name, parts=list(below(TreeReader(db, ItemFilter(audience=PUBLIC, now=now), owner), TOP)))
+        Chapter(
+            name, parts=list(chapters_below(TreeReader(db, ItemFilter(audience=PUBLIC, now=now), owner), TOP))
+        )
         for owner, name in owners.items()
     ]
     if not is_arranged:
@@ -52,6 +56,6 @@ def contents_of(
     return list(trees[0].parts) if len(trees) == 1 else trees
 
 
-def pages_in(chapters: Sequence[Chapter]) -> Iterator[Chapter]:
-    for one in chapters:
-        yield from [one] if one.path else pages_in(one.parts)
+def flatten_pages(chapters: Sequence[Chapter]) -> Iterator[Chapter]:
+    for chapter in chapters:
+        yield from [chapter] if chapter.path else flatten_pages(chapter.parts)

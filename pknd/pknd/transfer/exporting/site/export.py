@@ -47,21 +47,21 @@ from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.former_items import is_former_item
 from pknd.storage.store.sources.source_files import Source, all_sources
-from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
-from pknd.transfer.exporting.contents import MissingContents, pieces
-from pknd.transfer.exporting.folder import ExportFolder, filling
-from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import CoWritten, Exported, chosen, described
-from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
-from pknd.transfer.exporting.site.contents import Chapter, contents_of
-from pknd.transfer.exporting.site.web_pages import Attachment, SiteEntry, WebPages
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
+from pknd.transfer.exporting.contents import ContentFetcher, read_chunks
+from pknd.transfer.exporting.folder import ExportFolder, finish_or_abort
+from pknd.transfer.exporting.last_copies import LastCopyChecker
+from pknd.transfer.exporting.layout import CoWrittenFilter, ExportedItem, describe_item, select_versions
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, assign_page_paths, content_file_path
+from pknd.transfer.exporting.site.contents import Chapter, build_table_of_contents
+from pknd.transfer.exporting.site.web_pages import Attachment, SiteEntry, SiteRenderer
 
-FEED = "feed.xml"
-FEED_ENTRIES = 50
+FEED_FILE = "feed.xml"
+MAX_FEED_ENTRIES = 50
 _SVG = "image/svg+xml"
-_INLINE_BYTES = 8 * 1024 * 1024
+_MAX_INLINE_SVG_BYTES = 8 * 1024 * 1024
 """Of the drawings within one web page."""
-_RENDER_SECONDS = 30.0
+_RENDER_TIMEOUT_S = 30.0
 """Longer than for the web interface: here a text that was not rendered stays so."""
 
 
@@ -74,15 +74,15 @@ class SiteExport:
         self._env = env
         self._view = view
         self._request = request
-        self._base = f"{request.base.rstrip('/')}/" if request.base else ""
+        self._base_url = f"{request.base.rstrip('/')}/" if request.base else ""
         self._title = request.title or view.names.get(view.me) or "Notes"
-        self._absent = MissingContents(env, contents, timeout_s=request.timeout_ms / 1000)
-        self._items: dict[Cid, tuple[Exported, Item]] = {}
+        self._fetcher = ContentFetcher(env, contents, timeout_s=request.timeout_ms / 1000)
+        self._items: dict[Cid, tuple[ExportedItem, Item]] = {}
         self._entries: dict[Cid, SiteEntry] = {}
         """Newest first."""
         self._backlinks: dict[Cid, list[SiteEntry]] = {}
-        self._feed: list[AtomEntry] = []
-        self._left_out: list[FileNote] = []
+        self._feed_entries: list[AtomEntry] = []
+        self._notes: list[FileNote] = []
 
     async def run(self) -> AsyncGenerator[Progress | ExportSummary, None]:
         """Write the site, with progress and the summary last.
@@ -94,21 +94,21 @@ class SiteExport:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "a site has no team's pages", "export the team as Markdown"
             )
-        if self._base and not self._base.startswith(("http://", "https://")):
+        if self._base_url and not self._base_url.startswith(("http://", "https://")):
             problem = f'"{self._request.base}" is not a web address'
             raise DomainError(ErrorCode.BAD_REQUEST, problem, "write it as https://example.org/notes/")
         folder = await asyncio.to_thread(
-            _site_folder, self._request.path, LastCopies(self._env, self._view, public=True)
+            _open_site_folder, self._request.path, LastCopyChecker(self._env, self._view, public=True)
         )
-        web_pages = await asyncio.to_thread(self._env.store.read_blocking, partial(self._choose, folder))
-        async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
+        web_pages = await asyncio.to_thread(self._env.store.read_blocking, partial(self._plan_site, folder))
+        async for progress in self._fetcher.fetch([exported for exported, _ in self._items.values()]):
             yield progress
-        renderer = Renderer(seconds=_RENDER_SECONDS)
-        load = partial(self._text, folder, renderer)
-        async with filling(folder):
-            if not folder.generated(SEARCH_INDEX):
+        renderer = Renderer(seconds=_RENDER_TIMEOUT_S)
+        load = partial(self._render_item, folder, renderer)
+        async with finish_or_abort(folder):
+            if not folder.has_generated_file(SEARCH_INDEX_FILE):
                 # It marks the folder as a site, also after an interruption.
-                await asyncio.to_thread(folder.write, SEARCH_INDEX, None, b"", time=self._env.now())
+                await asyncio.to_thread(folder.write, SEARCH_INDEX_FILE, None, b"", time=self._env.now())
             try:
                 for done, (cid, entry) in enumerate(self._entries.items(), 1):
                     text = await EmbedLoader(load).load_embeds(await load(cid_text(cid)))
@@ -116,184 +116,211 @@ class SiteExport:
                     yield Progress(done, len(self._entries), entry.title)
             finally:
                 await renderer.close()
-            await asyncio.to_thread(self._write_lists, folder, web_pages)
+            await asyncio.to_thread(self._write_feed_and_lists, folder, web_pages)
         yield folder.summary(
-            len(self._entries), self._absent.missing.values(), [*self._absent.notes, *self._left_out]
+            len(self._entries), self._fetcher.missing.values(), [*self._fetcher.notes, *self._notes]
         )
 
-    def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> WebPages:
+    def _plan_site(self, folder: ExportFolder, db: sqlite3.Connection) -> SiteRenderer:
         sources = {source.item: source for source in all_sources(db)}
         dates, links = {}, {}
-        others = CoWritten(folder.earlier)
-        now, self._left_out = self._env.now(), others.notes
-        for held in chosen(db, self._request, self._view, now=now, audience=PUBLIC, takes=others.takes):
-            record, one = held.record, described(db, held, sources.get(held.record.item_id))
-            self._items[one.item] = one, body_of(record)
-            merged = [held] if one.is_plain else load_versions(db, state_of(db, one.item).text_merge.merged)
-            links[one.item] = {cid for version in merged for cid in linked_ids(db, version.record)}
-            dates[one.item] = record.time if record.dated is None else record.dated
-        give_paths((one for one, _ in self._items.values()), folder.earlier)
+        co_written = CoWrittenFilter(folder.previous_paths)
+        now, self._notes = self._env.now(), co_written.notes
+        for stored in select_versions(
+            db, self._request, self._view, now=now, audience=PUBLIC, accepts=co_written.accepts
+        ):
+            record, exported = stored.record, describe_item(db, stored, sources.get(stored.record.item_id))
+            self._items[exported.item] = exported, body_of(record)
+            merged = (
+                [stored]
+                if exported.is_single_version
+                else load_versions(db, state_of(db, exported.item).text_merge.merged)
+            )
+            links[exported.item] = {cid for version in merged for cid in linked_ids(db, version.record)}
+            dates[exported.item] = record.time if record.dated is None else record.dated
+        assign_page_paths((exported for exported, _ in self._items.values()), folder.previous_paths)
         for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
-            one, item = self._items[cid]
-            self._entries[cid] = entry = self._entry(one, item, dates[cid])
+            exported, item = self._items[cid]
+            self._entries[cid] = entry = self._build_entry(exported, item, dates[cid])
             for linked in links[cid]:
                 self._backlinks.setdefault(linked, []).append(entry)
         for cid in self._entries:
-            for held in backlinks_by_name(db, cid, limit=len(self._entries)):
-                if (source := held.record.item_id) in links and cid not in links[source]:
+            for stored in backlinks_by_name(db, cid, limit=len(self._entries)):
+                if (source := stored.record.item_id) in links and cid not in links[source]:
                     self._backlinks.setdefault(cid, []).append(self._entries[source])
         listed = {cid: entry for cid, entry in self._entries.items() if self._is_listed(cid)}
         for cid, entry in listed.items():
-            doubts = _doubts(db, cid, sources.get(cid), is_early=entry.date > now)
-            self._left_out += [FileNote(entry.title, doubt) for doubt in doubts]
+            warnings = _find_warnings(db, cid, sources.get(cid), is_future_dated=entry.date > now)
+            self._notes += [FileNote(entry.title, warning) for warning in warnings]
         owners = {self._items[cid][0].owner: entry.author for cid, entry in listed.items()}
         pages = {cid: Chapter(entry.title, entry.path) for cid, entry in listed.items()}
-        return WebPages(self._title, list(listed.values()), contents_of(db, owners, pages, now=now))
+        return SiteRenderer(
+            self._title, list(listed.values()), build_table_of_contents(db, owners, pages, now=now)
+        )
 
-    def _entry(self, one: Exported, item: Item, date: int) -> SiteEntry:
+    def _build_entry(self, exported: ExportedItem, item: Item, date: int) -> SiteEntry:
         file = None
-        if one.size is not None and (
-            one.size > MAX_SHOWN_TEXT_BYTES or not one.media_type.startswith("text/")
+        if exported.size is not None and (
+            exported.size > MAX_SHOWN_TEXT_BYTES or not exported.media_type.startswith("text/")
         ):
-            path = file_path(one, own=one.author == self._view.me)
-            file = Attachment(path, one.name or one.title, one.media_type, one.size)
+            path = content_file_path(exported, is_own=exported.author == self._view.me)
+            file = Attachment(path, exported.name or exported.title, exported.media_type, exported.size)
         # The name that a person chose. The user's own name for them is private.
-        author = self._view.names.get(one.owner, "")
+        author = self._view.names.get(exported.owner, "")
         url = item.url if item.url and WEB.match(item.url) else None
-        return SiteEntry(one.path, one.title, author, date, item.excerpt, one.tags, item.lang, url, file)
+        return SiteEntry(
+            exported.path, exported.title, author, date, item.excerpt, exported.tags, item.lang, url, file
+        )
 
     def _is_listed(self, cid: Cid) -> bool:
         """A picture that a text shows is no entry of lists."""
         return not (cid in self._backlinks and self._items[cid][0].media_type.startswith("image/"))
 
-    async def _content(self, cid: Cid, folder: ExportFolder) -> str:
+    async def _write_or_read_content(self, cid: Cid, folder: ExportFolder) -> str:
         """Write an item's file, or return its text."""
-        (one, item), entry = self._items[cid], self._entries[cid]
+        (exported, item), entry = self._items[cid], self._entries[cid]
         if item.payload is None:
             return ""
-        joined = self._absent.joined.get(one.row)
-        content = iter([joined.text.encode()]) if joined else pieces(self._env.store, item.payload)
+        merged = self._fetcher.merged_texts.get(exported.row)
+        content = iter([merged.text.encode()]) if merged else read_chunks(self._env.store, item.payload)
         try:
             if (file := entry.file) is not None:
-                if not await asyncio.to_thread(folder.has, file.path, cid, size=file.size, time=one.time):
-                    await asyncio.to_thread(folder.write, file.path, cid, content, time=one.time)
+                if not await asyncio.to_thread(
+                    folder.keep_if_unchanged, file.path, cid, size=file.size, time=exported.time
+                ):
+                    await asyncio.to_thread(folder.write, file.path, cid, content, time=exported.time)
                 return ""
             text = (await asyncio.to_thread(b"".join, content)).decode("utf-8", "replace")
             # Earlier programs published them.
-            text = await asyncio.to_thread(without_comments, text, one.media_type)
+            text = await asyncio.to_thread(without_comments, text, exported.media_type)
         except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
-            self._absent.missing.setdefault(one.row, FileNote(one.title, str(error)))
+            self._fetcher.missing.setdefault(exported.row, FileNote(exported.title, str(error)))
             entry.file = None
             return ""
         return text
 
-    async def _text(self, folder: ExportFolder, renderer: Renderer, item: str) -> RenderedText:
+    async def _render_item(self, folder: ExportFolder, renderer: Renderer, item_id: str) -> RenderedText:
         """Render an item of the site. Its links know no other items, so it embeds no others either."""
-        cid = parse_cid(item)
-        one, written = self._items[cid][0], await self._content(cid, folder)
-        html = await renderer.text(written, one.media_type, one.title) if written else ""
-        html = with_remark(html, self._absent.unshown.get(one.row, ""))
+        cid = parse_cid(item_id)
+        exported, source_text = self._items[cid][0], await self._write_or_read_content(cid, folder)
+        html = await renderer.text(source_text, exported.media_type, exported.title) if source_text else ""
+        html = with_remark(html, self._fetcher.version_warnings.get(exported.row, ""))
         return RenderedText(
-            item, one.title, html, await self._env.store.read(partial(self._links, one=one, text=written))
+            item_id,
+            exported.title,
+            html,
+            await self._env.store.read(partial(self._read_links, exported=exported, text=source_text)),
         )
 
     def _write_web_page(
-        self, cid: Cid, whole: RenderedText, folder: ExportFolder, web_pages: WebPages
+        self, cid: Cid, rendered: RenderedText, folder: ExportFolder, web_pages: SiteRenderer
     ) -> None:
-        (one, item), entry = self._items[cid], self._entries[cid]
-        lost = set[str]()
-        html, text = whole.html, assemble_html(whole, partial(self._linked, top="../", lost=lost))
-        if lost:
-            names = ", ".join(f'"{unquote(href)}"' for href in sorted(lost))
-            self._left_out.append(FileNote(entry.title, f"the site lacks what it shows or links: {names}"))
-        seen = visible_text(text)
-        entry.words = " ".join(dict.fromkeys(seen.lower().split()))
-        if html and one.is_markdown and item.page_sketch is None:
+        (exported, item), entry = self._items[cid], self._entries[cid]
+        broken_links = set[str]()
+        html, text = (
+            rendered.html,
+            assemble_html(rendered, partial(self._sanitize_html, site_root="../", broken_links=broken_links)),
+        )
+        if broken_links:
+            names = ", ".join(f'"{unquote(href)}"' for href in sorted(broken_links))
+            self._notes.append(FileNote(entry.title, f"the site lacks what it shows or links: {names}"))
+        plain_text = visible_text(text)
+        entry.words = " ".join(dict.fromkeys(plain_text.lower().split()))
+        if html and exported.is_markdown and item.page_sketch is None:
             # Earlier programs signed Markdown source as the excerpt.
-            entry.excerpt = excerpt_of(seen, entry.title)
-        web_page = web_pages.item(entry, text, self._backlinks.get(cid, ()))
+            entry.excerpt = excerpt_of(plain_text, entry.title)
+        web_page = web_pages.render_item(entry, text, self._backlinks.get(cid, ()))
         # A web page without its text must not replace one that has it.
-        if not (one.row in self._absent.missing and folder.keep(entry.path)):
+        if not (exported.row in self._fetcher.missing and folder.keep_previous(entry.path)):
             folder.write(entry.path, cid, web_page, time=self._env.now())
-        if self._is_listed(cid) and len(self._feed) < FEED_ENTRIES:
+        if self._is_listed(cid) and len(self._feed_entries) < MAX_FEED_ENTRIES:
             file = entry.file
-            self._feed.append(
+            self._feed_entries.append(
                 AtomEntry(
                     id=f"pkn:{cid_text(cid)}",
                     title=entry.title,
-                    updated=one.time,
+                    updated=exported.time,
                     published=entry.date,
                     author=entry.author,
-                    uri=did_key(one.owner),
-                    url=self._base + quote(entry.path),
+                    uri=did_key(exported.owner),
+                    url=self._base_url + quote(entry.path),
                     summary="" if html else entry.excerpt,
-                    html=str(assemble_html(whole, partial(self._linked, top=self._base))),
+                    html=str(assemble_html(rendered, partial(self._sanitize_html, site_root=self._base_url))),
                     lang=entry.lang,
                     tags=entry.tags,
-                    media=[AtomMedia(self._base + quote(file.path), file.media_type, file.size)]
+                    media=[AtomMedia(self._base_url + quote(file.path), file.media_type, file.size)]
                     if file
                     else (),
                 )
             )
 
-    def _links(self, db: sqlite3.Connection, one: Exported, text: str) -> Links:
-        held = get_by_rowid(db, one.row)
-        linked, targets = ((), {}) if held is None else links_in(db, held.record, text)
-        if joined := self._absent.joined.get(one.row):
-            linked, targets = merged_text_links(db, joined)
+    def _read_links(self, db: sqlite3.Connection, exported: ExportedItem, text: str) -> Links:
+        version = get_by_rowid(db, exported.row)
+        linked, targets = ((), {}) if version is None else links_in(db, version.record, text)
+        if merged := self._fetcher.merged_texts.get(exported.row):
+            linked, targets = merged_text_links(db, merged)
         # The title of an item that is not in the site must not become the words of a link.
         return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
 
-    def _linked(self, html: str, links: Links, top: str, lost: set[str] | None = None) -> str:
-        """Clean a text. Its links lead to the site below `top`; those to other items become plain words."""
-        room = _INLINE_BYTES
+    def _sanitize_html(
+        self, html: str, links: Links, site_root: str, broken_links: set[str] | None = None
+    ) -> str:
+        """Clean a text.
 
-        def meant(href: str) -> Cid | None:
+        Its links lead to the site below `site_root`; those to other items become plain words.
+        """
+        inline_budget = _MAX_INLINE_SVG_BYTES
+
+        def resolve_item(href: str) -> Cid | None:
             cid = item_id_in_link(f"pkn:{links.find_item_id(href)}")
-            if lost is not None and cid not in self._entries:
-                lost.add(href)
+            if broken_links is not None and cid not in self._entries:
+                broken_links.add(href)
             return cid if cid in self._entries else None
 
-        def find(href: str) -> str | None:
-            if (cid := meant(href)) is None:
+        def link_url(href: str) -> str | None:
+            if (cid := resolve_item(href)) is None:
                 return None
             entry = self._entries[cid]
             is_picture = entry.file is not None and entry.file.media_type.startswith("image/")
-            return top + quote(entry.file.path if entry.file and is_picture else entry.path)
+            return site_root + quote(entry.file.path if entry.file and is_picture else entry.path)
 
-        def content(href: str) -> str | None:
-            nonlocal room
-            if (cid := meant(href)) is None or (file := self._entries[cid].file) is None:
+        def content_url(href: str) -> str | None:
+            nonlocal inline_budget
+            if (cid := resolve_item(href)) is None or (file := self._entries[cid].file) is None:
                 return None
-            if file.media_type == _SVG and not file.path.endswith(".svg") and file.size <= room:
-                room -= file.size
+            if file.media_type == _SVG and not file.path.endswith(".svg") and file.size <= inline_budget:
+                inline_budget -= file.size
                 return self._inline_svg(self._items[cid][1])
-            return top + quote(file.path)
+            return site_root + quote(file.path)
 
-        return cleaned(links.rewrite_html(html), find, content)
+        return cleaned(links.rewrite_html(html), link_url, content_url)
 
     def _inline_svg(self, item: Item) -> str | None:
         """Inline another person's drawing. As a file of the site it could run scripts."""
         try:
-            data = b"" if item.payload is None else b"".join(pieces(self._env.store, item.payload))
+            data = b"" if item.payload is None else b"".join(read_chunks(self._env.store, item.payload))
         except (LookupError, BadManifest, BadChunk, OriginalChanged):
             # The summary names it when its own web page is written.
             return None
         return f"data:{_SVG};base64,{b64encode(data).decode()}"
 
-    def _write_lists(self, folder: ExportFolder, web_pages: WebPages) -> None:
-        view, base, now = self._view, self._base, self._env.now()
+    def _write_feed_and_lists(self, folder: ExportFolder, web_pages: SiteRenderer) -> None:
+        view, base, now = self._view, self._base_url, self._env.now()
         author = view.names.get(view.me, "")
-        feed = AtomFeed(base or did_key(view.me), self._title, author, self._feed, base and base + FEED, base)
-        folder.write(FEED, None, atom_text(feed, now=now), time=now)
-        for path, content in web_pages.others():
+        feed = AtomFeed(
+            base or did_key(view.me), self._title, author, self._feed_entries, base and base + FEED_FILE, base
+        )
+        folder.write(FEED_FILE, None, render_atom(feed, now=now), time=now)
+        for path, content in web_pages.render_other_files():
             folder.write(path, None, content, time=now)
 
 
-def _doubts(db: sqlite3.Connection, item: Cid, source: Source | None, *, is_early: bool) -> Iterator[str]:
+def _find_warnings(
+    db: sqlite3.Connection, item: Cid, source: Source | None, *, is_future_dated: bool
+) -> Iterator[str]:
     """Name the signs that a post is not meant to be on the site."""
     step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
-    if is_early:
+    if is_future_dated:
         yield "it is dated in the future, and is on the site already"
     if source is None:
         if is_former_item(db, item):
@@ -309,9 +336,9 @@ def _doubts(db: sqlite3.Connection, item: Cid, source: Source | None, *, is_earl
                 yield "its file cannot be read, so the site may have an outdated text"
 
 
-def _site_folder(path: str, copies: LastCopies) -> ExportFolder:
-    folder = ExportFolder(Path(path), copies)
-    if folder.earlier and not folder.generated(SEARCH_INDEX):
+def _open_site_folder(path: str, last_copy_checker: LastCopyChecker) -> ExportFolder:
+    folder = ExportFolder(Path(path), last_copy_checker)
+    if folder.previous_paths and not folder.has_generated_file(SEARCH_INDEX_FILE):
         problem = f"{path} holds an export as Markdown, which may have private notes"
         raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
     return folder

@@ -12,9 +12,9 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from pkn_protocol import amounts
 from pkn_protocol.values import dataclass, value_class
 from pknd.formats.html.texts import text_style
-from pknd.transfer.exporting.atom import timestamp
-from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs
-from pknd.transfer.exporting.site.contents import Chapter, pages_in
+from pknd.transfer.exporting.atom import format_timestamp
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, SlugAllocator
+from pknd.transfer.exporting.site.contents import Chapter, flatten_pages
 
 ENTRIES_PER_LIST = 100
 
@@ -45,20 +45,20 @@ class SiteEntry:
     words: str = ""
 
 
-class WebPages:
+class SiteRenderer:
     """Templates for one site. Links are relative, so it works below any address and from the disk."""
 
     def __init__(self, title: str, entries: Sequence[SiteEntry], contents: Sequence[Chapter] = ()) -> None:
         self._entries = entries
-        pages = list(pages_in(contents))
-        self._next = {one.path: other for one, other in pairwise(pages)}
-        self._previous = {other.path: one for one, other in pairwise(pages)}
-        self._by_tag: dict[str, list[SiteEntry]] = {}
+        pages = list(flatten_pages(contents))
+        self._next_pages = {first.path: second for first, second in pairwise(pages)}
+        self._previous_pages = {second.path: first for first, second in pairwise(pages)}
+        self._entries_by_tag: dict[str, list[SiteEntry]] = {}
         for entry in entries:
             for tag in entry.tags:
-                self._by_tag.setdefault(tag, []).append(entry)
-        slugs = Slugs()
-        self._tags = {tag: f"tags/{slugs.take(tag)}" for tag in sorted(self._by_tag)}
+                self._entries_by_tag.setdefault(tag, []).append(entry)
+        slugs = SlugAllocator()
+        self._tag_paths = {tag: f"tags/{slugs.allocate(tag)}" for tag in sorted(self._entries_by_tag)}
         self._templates = Environment(
             loader=PackageLoader(__package__),
             autoescape=True,
@@ -66,36 +66,47 @@ class WebPages:
             trim_blocks=True,
             auto_reload=False,
         )
-        self._templates.globals.update(site=title, tags=self._tags, contents=contents)
-        self._templates.filters.update(day=_day, size=amounts.size)
+        self._templates.globals.update(site=title, tags=self._tag_paths, contents=contents)
+        self._templates.filters.update(day=_format_day, size=amounts.size)
 
-    def item(self, entry: SiteEntry, text: str, backlinks: Sequence[SiteEntry]) -> bytes:
-        around = {"previous": self._previous.get(entry.path), "next": self._next.get(entry.path)}
+    def render_item(self, entry: SiteEntry, text: str, backlinks: Sequence[SiteEntry]) -> bytes:
+        neighbours = {
+            "previous": self._previous_pages.get(entry.path),
+            "next": self._next_pages.get(entry.path),
+        }
         return self._render(
-            "item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks, **around
+            "item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks, **neighbours
         )
 
-    def others(self) -> Iterator[tuple[str, bytes]]:
+    def render_other_files(self) -> Iterator[tuple[str, bytes]]:
         """Make the lists, the search and the style, each with its path."""
-        yield from self._lists("index", "", self._entries)
-        for tag, stem in self._tags.items():
-            yield from self._lists(stem, f"#{tag}", self._by_tag[tag])
-        yield "tags/index.html", self._render("tags", "tags/", title="Tags", by_tag=self._by_tag)
+        yield from self._render_lists("index", "", self._entries)
+        for tag, stem in self._tag_paths.items():
+            yield from self._render_lists(stem, f"#{tag}", self._entries_by_tag[tag])
+        yield "tags/index.html", self._render("tags", "tags/", title="Tags", by_tag=self._entries_by_tag)
         if self._templates.globals["contents"]:
             yield "contents.html", self._render("contents", "", title="Contents")
         yield "search.html", self._render("search", "", title="Search")
         # A script, since a web page on the disk may not fetch a file of JSON.
-        rows = [(one.path, one.title, one.excerpt, " ".join(one.tags), one.words) for one in self._entries]
-        yield SEARCH_INDEX, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
+        rows = [
+            (entry.path, entry.title, entry.excerpt, " ".join(entry.tags), entry.words)
+            for entry in self._entries
+        ]
+        yield SEARCH_INDEX_FILE, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
         static = files(__package__) / "static"
         yield "search.js", (static / "search.js").read_bytes()
         yield "style.css", (static / "style.css").read_bytes() + text_style()
 
-    def _lists(self, stem: str, title: str, entries: Sequence[SiteEntry]) -> Iterator[tuple[str, bytes]]:
-        parts = [entries[at : at + ENTRIES_PER_LIST] for at in range(0, len(entries) or 1, ENTRIES_PER_LIST)]
+    def _render_lists(
+        self, stem: str, title: str, entries: Sequence[SiteEntry]
+    ) -> Iterator[tuple[str, bytes]]:
+        parts = [
+            entries[index : index + ENTRIES_PER_LIST]
+            for index in range(0, len(entries) or 1, ENTRIES_PER_LIST)
+        ]
         paths = ["", f"{stem}.html", *(f"{stem}.{number}.html" for number in range(2, len(parts) + 1)), ""]
-        for at, part in enumerate(parts):
-            newer, path, older = paths[at : at + 3]
+        for index, part in enumerate(parts):
+            newer, path, older = paths[index : index + 3]
             yield path, self._render("list", path, title=title, entries=part, newer=newer, older=older)
 
     def _render(self, template: str, path: str, **values: object) -> bytes:
@@ -103,5 +114,5 @@ class WebPages:
         return text.encode("utf-8", "replace")
 
 
-def _day(time: int) -> str:
-    return timestamp(time).partition("T")[0]
+def _format_day(time: int) -> str:
+    return format_timestamp(time).partition("T")[0]

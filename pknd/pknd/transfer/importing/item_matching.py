@@ -34,7 +34,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
-from pknd.transfer.importing.placing import Placing
+from pknd.transfer.importing.folder_planning import FolderPlan
 from pknd.transfer.importing.scan import ImportScan
 
 _YOU = "you"
@@ -43,83 +43,91 @@ _MAX_BOILERPLATE_PAGES = 10
 
 
 @dataclass(slots=True)
-class Continuing:
+class ItemMatches:
     """Matched files by their numbers, each with the name of its item's owner."""
 
     matched: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
     """Files that become new items, because the user has not said yes."""
-    held: dict[int, Notice] = field(default_factory=dict)
+    blocked: dict[int, Notice] = field(default_factory=dict)
     """Files that could bring back erased words or a moved page, with the reason."""
 
 
-def continue_items(
+def match_existing_items(
     db: sqlite3.Connection,
     scan: ImportScan,
     plans: Mapping[int, FilePlan],
-    placing: Placing,
+    folder_plan: FolderPlan,
     people: PeopleView,
     *,
     confirmed: bool,
     again: bool,
-) -> Continuing:
+) -> ItemMatches:
     """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
-    found, fed = Continuing(), set(scan.items.values())
+    result, claimed_items = ItemMatches(), set(scan.items.values())
     matches: list[tuple[int, Cid]] = []
-    for circle, files in _unknown_files(scan, plans, placing).items():
+    for circle, files in _group_unknown_files(scan, plans, folder_plan).items():
         matched = match_files(db, circle, files)
         matches += matched.items()
         if not again:
-            new = {number: place for number, place in files.items() if number not in matched}
-            found.held |= dict.fromkeys(
-                _find_renamed(scan, new, erased_names(db, circle)), ENDED_TITLE_NOTICE
+            unmatched = {number: place for number, place in files.items() if number not in matched}
+            result.blocked |= dict.fromkeys(
+                _find_renamed(scan, unmatched, erased_names(db, circle)), ENDED_TITLE_NOTICE
             )
-            found.held |= dict.fromkeys(find_ended_files(db, circle, new), ENDED_NOTICE)
+            result.blocked |= dict.fromkeys(find_ended_files(db, circle, unmatched), ENDED_NOTICE)
     is_copy = _is_newer_copy(db, scan, plans, matches)
     sources = {}
     for number, item in matches:
         place = scan.files[number].file.path
-        if item in fed or any(are_distinct_entries(one, place) for one in paths_of(db, {item})[item]):
+        if item in claimed_items or any(
+            are_distinct_entries(item_path, place) for item_path in paths_of(db, {item})[item]
+        ):
             continue
         # The writer reads a bad file again, and reports it.
         with suppress(DomainError, OSError):
             file, state = scan.files[number].file, state_of(db, item)
             source = link_to_existing_item(db, state, file, scan.parsed_content(number))
-            if source.digest != file.digest and (earlier := scan.as_released(scan.path(number))):
-                source = link_to_existing_item(db, state, file, earlier)
+            if source.digest != file.digest and (legacy_content := scan.read_as_legacy(scan.path(number))):
+                source = link_to_existing_item(db, state, file, legacy_content)
             sources[number] = source
     is_upload = _is_upload(scan)
     if is_upload:
         is_copy = _is_newer_upload(scan, plans, sources)
     for number, source in sources.items():
-        one, item, state = scan.files[number], source.item, state_of(db, source.item)
+        scanned, item, state = scan.files[number], source.item, state_of(db, source.item)
         owner = state.creator or people.me
-        said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
-        is_present = owner != people.me and owner in people.members(state.circle or "")
+        owner_note = FileNote(shown(scanned.file.path), _YOU if owner == people.me else people.name(owner)[0])
+        is_by_other_member = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
-        is_asked = is_present or (not is_copy and find_source_path(db, item) is not None)
+        needs_confirmation = is_by_other_member or (not is_copy and find_source_path(db, item) is not None)
         if is_upload:
             # It has no path by which it could be known, and an equal file changes nothing.
-            is_asked = (is_present or not is_copy) and source.digest != one.file.digest
+            needs_confirmation = (is_by_other_member or not is_copy) and source.digest != scanned.file.digest
         # As a new item, the file would get past the check for erased words.
-        is_asked = is_asked and (again or not state.max_level or source.digest == one.file.digest)
-        if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
-            found.unconfirmed.append(said)
+        needs_confirmation = needs_confirmation and (
+            again or not state.max_level or source.digest == scanned.file.digest
+        )
+        if (
+            needs_confirmation
+            and not confirmed
+            and (may_edit(state, people) or source.digest == scanned.file.digest)
+        ):
+            result.unconfirmed.append(owner_note)
             continue
-        one.source, one.before, scan.items[number] = source, state.audience, item
-        found.matched[number] = said
-    return found
+        scanned.source, scanned.old_audience, scan.items[number] = source, state.audience, item
+        result.matched[number] = owner_note
+    return result
 
 
 def _find_renamed(
-    scan: ImportScan, files: Mapping[int, tuple[str, str]], names: Mapping[str, set[bytes]]
+    scan: ImportScan, files: Mapping[int, tuple[str, str]], erased: Mapping[str, set[bytes]]
 ) -> Iterator[int]:
-    """Select the files whose titles are among the `names` of their folders."""
+    """Select the files whose titles are among the `erased` of their folders."""
     for number, (folder, _) in files.items():
-        if folder in names and not scan.files[number].is_shown:
+        if folder in erased and not scan.files[number].is_attachment:
             # The writer reads a bad file again, and reports it.
             with suppress(DomainError, OSError):
-                if hash_former_name(name_key(scan.parsed_content(number).title)) in names[folder]:
+                if hash_former_name(name_key(scan.parsed_content(number).title)) in erased[folder]:
                     yield number
 
 
@@ -130,58 +138,64 @@ def _is_newer_copy(
     matches: Sequence[tuple[int, Cid]],
 ) -> bool:
     """Tell whether a wiki was imported from another folder: most pages have namesakes, and half are equal."""
-    pages = {at for at, plan in plans.items() if plan.as_page and not scan.files[at].is_shown}
-    matched = [(at, item) for at, item in matches if at in pages]
+    pages = {
+        number for number, plan in plans.items() if plan.as_page and not scan.files[number].is_attachment
+    }
+    matched = [(number, item) for number, item in matches if number in pages]
     changed = [
-        (at, item)
-        for at, item in matched
-        if all(one.digest != scan.files[at].file.digest for one in sources_of(db, item))
+        (number, item)
+        for number, item in matched
+        if all(source.digest != scan.files[number].file.digest for source in sources_of(db, item))
     ]
-    equal = len(matched) - len(changed)
-    if scan.keeps or 2 * len(matched) <= len(pages) or equal < max(2, len(changed)):
+    equal_count = len(matched) - len(changed)
+    if scan.keeps_audience or 2 * len(matched) <= len(pages) or equal_count < max(2, len(changed)):
         return False
     try:
-        return equal > _MAX_BOILERPLATE_PAGES or all(
-            scan.parsed_content(at).title == _title_of(db, item) for at, item in changed
+        return equal_count > _MAX_BOILERPLATE_PAGES or all(
+            scan.parsed_content(number).title == _title_of(db, item) for number, item in changed
         )
     except (DomainError, OSError):
         return False
 
 
 def _is_upload(scan: ImportScan) -> bool:
-    return any(is_uploaded(path / "-") for path in scan.typed)
+    return any(is_uploaded(path / "-") for path in scan.named_paths)
 
 
 def _is_newer_upload(scan: ImportScan, plans: Mapping[int, FilePlan], sources: Mapping[int, Source]) -> bool:
     """Tell the same of an upload, by the versions' contents."""
-    texts = {at for at in plans if not scan.files[at].is_shown} or set(plans)
-    equal = [one.digest == scan.files[at].file.digest for at, one in sources.items() if at in texts]
-    return len(equal) > max(1, len(texts) / 2) and 2 * sum(equal) >= len(equal)
+    texts = {number for number in plans if not scan.files[number].is_attachment} or set(plans)
+    equalities = [
+        source.digest == scan.files[number].file.digest
+        for number, source in sources.items()
+        if number in texts
+    ]
+    return len(equalities) > max(1, len(texts) / 2) and 2 * sum(equalities) >= len(equalities)
 
 
 def _title_of(db: sqlite3.Connection, item: Cid) -> str | None:
-    held = current_version(db, item)
-    return body.title if held is not None and isinstance(body := held.record.body, Item) else None
+    version = current_version(db, item)
+    return body.title if version is not None and isinstance(body := version.record.body, Item) else None
 
 
-def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
+def keep_current_folders(folder_plan: FolderPlan, continued: Mapping[int, FileNote]) -> None:
     """Keep continued items where people have put them."""
     for number in continued:
-        placing.paths.pop(number, None)
-    paths = {one.path for one in continued.values()}
-    placing.doubled = [one for one in placing.doubled if one.path not in paths]
+        folder_plan.paths.pop(number, None)
+    paths = {note.path for note in continued.values()}
+    folder_plan.name_clashes = [note for note in folder_plan.name_clashes if note.path not in paths]
 
 
-def _unknown_files(
-    scan: ImportScan, plans: Mapping[int, FilePlan], placing: Placing
+def _group_unknown_files(
+    scan: ImportScan, plans: Mapping[int, FilePlan], folder_plan: FolderPlan
 ) -> dict[str, dict[int, tuple[str, str]]]:
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     is_upload = _is_upload(scan)
     for number, plan in plans.items():
-        has_namesakes = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
-        if scan.files[number].source is None and has_namesakes:
+        may_match_by_name = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
+        if scan.files[number].source is None and may_match_by_name:
             unknown[plan.audience][number] = (
-                placing.paths.get(number, TOP),
-                scan.converted.conversions.name_of(scan.path(number)),
+                folder_plan.paths.get(number, TOP),
+                scan.converted.conversions.item_name(scan.path(number)),
             )
     return unknown

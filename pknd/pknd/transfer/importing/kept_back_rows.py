@@ -23,13 +23,13 @@ from pknd.storage.store.sources.source_files import (
     sources_with_content,
 )
 from pknd.storage.store.store import Store
-from pknd.transfer.importing.file_marks import marks_of, state_of
+from pknd.transfer.importing.file_hashes import hash_file, hash_state
 
-MAX_IN_FOLDERS = 5000
+MAX_FOLDER_ENTRIES = 5000
 """Entries of ignored folders that are remembered singly. The folders beyond are remembered as a whole."""
-MAX_LOOSE = 100_000
+MAX_SINGLE_FILES = 100_000
 """Ignored files among the others. Beyond it, the folders that they lie in are remembered."""
-MAX_LOOSE_READ = 5000
+MAX_SINGLE_FILES_READ = 5000
 """So many of these are known by their content too, notes first."""
 
 
@@ -39,74 +39,74 @@ class RememberedPath(NamedTuple):
     path: str
     reason: Reason
     extent: Extent = Extent.FILE
-    reads: bool = False
+    read_content: bool = False
 
 
 @dataclass(slots=True)
 class _Listing:
     """An ignored folder, and all within it."""
 
-    top: RememberedPath
+    root: RememberedPath
     entries: list[RememberedPath] = field(default_factory=list)
     has_notes: bool = False
 
 
-def loose_entries(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
+def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the single files that a walk has left out."""
     files = [file for file in left_out if file.memory is Memory.FILE]
     files.sort(key=lambda file: not (file.secret or _is_note(file.path.name)))
     entries = [
-        RememberedPath(str(file.path), _reason(file), reads=at < MAX_LOOSE_READ)
-        for at, file in enumerate(files[:MAX_LOOSE])
+        RememberedPath(str(file.path), _keep_back_reason(file), read_content=index < MAX_SINGLE_FILES_READ)
+        for index, file in enumerate(files[:MAX_SINGLE_FILES])
     ]
-    crowded = {file.path.parent for file in files[MAX_LOOSE:]}
+    crowded = {file.path.parent for file in files[MAX_SINGLE_FILES:]}
     return entries + [RememberedPath(str(folder), Reason.IGNORED, Extent.FOLDER) for folder in crowded]
 
 
-def folder_entries(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
+def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the folders that a walk has left out, with the files of the small ones."""
     entries: list[RememberedPath] = []
     listings: list[_Listing] = []
     for folder in left_out:
         if folder.memory not in (Memory.FOLDER, Memory.TREE):
             continue
-        top = RememberedPath(str(folder.path), _reason(folder), Extent.TREE)
-        if folder.memory is Memory.FOLDER and (listing := _listed(top)) is not None:
+        root = RememberedPath(str(folder.path), _keep_back_reason(folder), Extent.TREE)
+        if folder.memory is Memory.FOLDER and (listing := _list_folder(root)) is not None:
             listings.append(listing)
         else:
-            entries.append(top)
-    room = MAX_IN_FOLDERS
+            entries.append(root)
+    room = MAX_FOLDER_ENTRIES
     for listing in sorted(listings, key=lambda listing: (not listing.has_notes, len(listing.entries))):
         if len(listing.entries) <= room:
             room -= len(listing.entries)
             entries += listing.entries
         else:
-            entries.append(listing.top)
+            entries.append(listing.root)
     return entries
 
 
-def new_rows(store: Store, entries: Sequence[RememberedPath]) -> list[KeptBackFile]:
+def build_kept_back_rows(store: Store, entries: Sequence[RememberedPath]) -> list[KeptBackFile]:
     """Make the rows of the entries that the memory lacks, or has in another state."""
     if not entries:
         return []
     entries = [*entries, *store.read_blocking(lambda db: list(_published_in_trees(db, entries)))]
-    places = [hash_path(entry.path) for entry in entries]
-    known = store.read_blocking(lambda db: known_file_states(db, places))
+    path_hashes = [hash_path(entry.path) for entry in entries]
+    stored_states = store.read_blocking(lambda db: known_file_states(db, path_hashes))
     rows = []
-    for entry, place in zip(entries, places, strict=True):
-        if known and _is_known(entry, place, known):
+    for entry, path_hash in zip(entries, path_hashes, strict=True):
+        if stored_states and _is_unchanged(entry, path_hash, stored_states):
             continue
         if entry.extent is Extent.FILE and is_transient(entry.path.rpartition(os.sep)[2]):
             continue
-        if (marks := marks_of(entry.path, reads=entry.reads)) is not None:
-            row = marks.kept(entry.reason, extent=entry.extent)
-            rows.append(row._replace(state=marks.state + entry.extent.encode()))
+        if (hashes := hash_file(entry.path, read_content=entry.read_content)) is not None:
+            row = hashes.to_kept_back_row(entry.reason, extent=entry.extent)
+            rows.append(row._replace(state=hashes.state + entry.extent.encode()))
     return store.read_blocking(lambda db: [_without_shared_content(db, row) for row in rows])
 
 
-def _is_known(entry: RememberedPath, place: bytes, known: set[object]) -> bool:
+def _is_unchanged(entry: RememberedPath, path_hash: bytes, stored_states: set[object]) -> bool:
     try:
-        return state_of(place, os.lstat(entry.path)) + entry.extent.encode() in known
+        return hash_state(path_hash, os.lstat(entry.path)) + entry.extent.encode() in stored_states
     except OSError:
         return False
 
@@ -125,18 +125,18 @@ def _published_in_trees(
 
 def _without_shared_content(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
     """Leave out a content that others have, as that of a shared note's backup."""
-    twins = sources_with_content(db, row.content) if row.content else ()
-    is_shared = any(audience_of_source(db, twin) not in (None, PRIVATE) for twin in twins)
+    duplicates = sources_with_content(db, row.content) if row.content else ()
+    is_shared = any(audience_of_source(db, duplicate) not in (None, PRIVATE) for duplicate in duplicates)
     return row._replace(content=b"") if is_shared else row
 
 
-def _listed(top: RememberedPath) -> _Listing | None:
+def _list_folder(root: RememberedPath) -> _Listing | None:
     """List an ignored folder; None if it is too large."""
-    listing = _Listing(top)
-    waiting = [top]
-    while waiting:
-        folder = waiting.pop()
-        entries = _entries_of(folder.path, MAX_IN_FOLDERS - len(listing.entries) - len(waiting))
+    listing = _Listing(root)
+    pending = [root]
+    while pending:
+        folder = pending.pop()
+        entries = _scan_folder(folder.path, MAX_FOLDER_ENTRIES - len(listing.entries) - len(pending))
         if entries is None:
             return None
         names = {entry.name for entry in entries}
@@ -150,21 +150,21 @@ def _listed(top: RememberedPath) -> _Listing | None:
                 continue
             reason = Reason.TEMPLATE if _is_template(entry.name) else folder.reason
             if not entry.is_dir(follow_symlinks=False):
-                listing.entries.append(RememberedPath(entry.path, reason, reads=mark != "cloud"))
+                listing.entries.append(RememberedPath(entry.path, reason, read_content=mark != "cloud"))
                 listing.has_notes = listing.has_notes or _is_note(entry.name)
             elif secret_folder(entry.name) or clutter_folder(entry.name, names):
                 listing.entries.append(RememberedPath(entry.path, reason, Extent.TREE))
             else:
-                waiting.append(RememberedPath(entry.path, reason, Extent.TREE))
+                pending.append(RememberedPath(entry.path, reason, Extent.TREE))
     return listing
 
 
-def _entries_of(folder: str, room: int) -> list[os.DirEntry[str]] | None:
+def _scan_folder(folder: str, limit: int) -> list[os.DirEntry[str]] | None:
     entries: list[os.DirEntry[str]] = []
     try:
         with os.scandir(folder) as listed:
             for entry in listed:
-                if len(entries) >= room:
+                if len(entries) >= limit:
                     return None
                 entries.append(entry)
     except OSError:
@@ -173,7 +173,7 @@ def _entries_of(folder: str, room: int) -> list[os.DirEntry[str]] | None:
     return entries
 
 
-def _reason(file: FoundFile) -> Reason:
+def _keep_back_reason(file: FoundFile) -> Reason:
     if file.secret:
         return Reason.SECRET
     return Reason.TEMPLATE if _is_template(file.path.name) else Reason.IGNORED

@@ -32,39 +32,41 @@ from pknd.storage.store.sources.shared_feeds import prefer_touched_duplicates, t
 from pknd.storage.store.store import Store
 
 
-async def keep_wanted(env: Environment, publisher: Publisher) -> None:
+async def extend_retention(env: Environment, publisher: Publisher) -> None:
     store = env.store
     if await store.read(touched_duplicates):
         await store.write(prefer_touched_duplicates)
     for entry in await store.read(entries_to_keep):
-        await _prolong(store, publisher, entry, None)
+        await _extend_expiry(store, publisher, entry, None)
     for file, expires in await store.read(
         lambda db: downloads_to_prolong(db, env.keys.device, now=env.now())
     ):
-        await _prolong(store, publisher, file, expires)
+        await _extend_expiry(store, publisher, file, expires)
 
 
-async def _prolong(store: Store, publisher: Publisher, item: Cid, expires: int | None) -> None:
+async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires: int | None) -> None:
     try:
-        if draft := await store.read(lambda db: _draft_again(db, store, item, publisher.people)):
-            [made] = await publisher.sign([replace(draft, expires=expires)])
-            await publisher.commit([made], in_transaction=lambda db: record_prolonged_entry(db, made.record))
+        if draft := await store.read(lambda db: _draft_unchanged_version(db, store, item, publisher.people)):
+            [signed_draft] = await publisher.sign([replace(draft, expires=expires)])
+            await publisher.commit(
+                [signed_draft], in_transaction=lambda db: record_prolonged_entry(db, signed_draft.record)
+            )
     except DomainError as error:
         # The next turn tries again, and the feeds must not wait for that.
         log.event("feeds.not_kept", LogLevel.WARNING, error=error.line())
 
 
-def _draft_again(
+def _draft_unchanged_version(
     db: sqlite3.Connection, store: Store, item: Cid, people: PeopleView
 ) -> UnsignedVersion | None:
     """Draft an unchanged version of an expiring item. Only a computer with its content does that."""
-    state, held = state_of(db, item), current_version(db, item)
-    if held is None or held.record.expires is None or state.is_trashed:
+    state, current = state_of(db, item), current_version(db, item)
+    if current is None or current.record.expires is None or state.is_trashed:
         return None
-    record, body = held.record, body_of(held.record)
-    if body.payload is not None and not is_complete(db, held.rowid):
+    record, body = current.record, body_of(current.record)
+    if body.payload is not None and not is_complete(db, current.rowid):
         return None
-    parsed = replace(load_content(store, held, people), excerpt=body.excerpt, lang=body.lang)
+    parsed = replace(load_content(store, current, people), excerpt=body.excerpt, lang=body.lang)
     draft = draft_next_version(
         state, record, parsed, find_replaced_ids(db, set(state.heads)), has_new_text=False
     )

@@ -1,0 +1,95 @@
+"""Files that have changed, and since when each of them rests."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pkn_protocol.values import dataclass, value_class
+
+MAX_REST_PERIODS = 60
+"""A file that keeps changing goes out after so many times the rest: an hour by default."""
+
+
+@value_class
+class FileState:
+    """State of a file: `stamp` changes with each save, `content_digest` only with another text. `age_s` is in
+    seconds since its last change."""
+
+    stamp: bytes
+    content_digest: bytes
+    size: int
+    age_s: float = 0.0
+
+
+@dataclass(slots=True)
+class _WaitingFile:
+    """File that has not been published yet. Times in seconds; it causes no scan before `deferred_until`."""
+
+    state: FileState
+    first_change_at: float
+    last_change_at: float
+    deferred_until: float = 0.0
+
+
+class ChangeDebouncer:
+    """Changed files of one folder until they have rested. A save without a new text does not start the rest
+    again: editors save open files that nobody changes."""
+
+    def __init__(self, rest_s: float) -> None:
+        self._rest_s = rest_s
+        self._files: dict[str, _WaitingFile] = {}
+
+    def __len__(self) -> int:
+        return len(self._files)
+
+    def __contains__(self, path: str) -> bool:
+        return path in self._files
+
+    @property
+    def waiting_files(self) -> dict[str, FileState]:
+        """The files that wait, as they were last seen."""
+        return {path: waiting.state for path, waiting in self._files.items()}
+
+    def update(self, changed: Mapping[str, FileState], now: float, event_at: float | None = None) -> None:
+        """Take in all changed files as they are at `now`. Others no longer wait.
+
+        A large folder is scanned seconds after the event that was `event_at`. That time counts as rest.
+        """
+        for path in self._files.keys() - changed.keys():
+            del self._files[path]
+        for path, state in changed.items():
+            waiting = self._files.get(path)
+            if waiting is None:
+                since = now if event_at is None else max(event_at, now - state.age_s)
+                self._files[path] = _WaitingFile(state, since, since)
+                continue
+            if waiting.state.content_digest != state.content_digest:
+                waiting.last_change_at = now
+            waiting.state = state
+
+    def settled_files(self, now: float) -> dict[str, FileState]:
+        """Return the files that have rested at `now`. Held ones too: their note may be among them."""
+        return {
+            path: waiting.state for path, waiting in self._files.items() if self._settle_time(waiting) <= now
+        }
+
+    def discard(self, path: str) -> None:
+        """Forget a file that went out."""
+        self._files.pop(path, None)
+
+    def defer(self, path: str, until: float) -> None:
+        """Keep a file that has rested until a later time."""
+        self._files[path].deferred_until = until
+
+    @property
+    def next_due_time(self) -> float | None:
+        """The time at which the next file will have rested."""
+        return min(
+            (max(waiting.deferred_until, self._settle_time(waiting)) for waiting in self._files.values()),
+            default=None,
+        )
+
+    def _settle_time(self, waiting: _WaitingFile) -> float:
+        return min(
+            waiting.last_change_at + self._rest_s, waiting.first_change_at + MAX_REST_PERIODS * self._rest_s
+        )

@@ -1,0 +1,39 @@
+"""Contents of files between the two passes of an import, in bounded memory."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+from sys import getsizeof
+
+from pknd.formats.capture.parsed_content import ParsedContent
+
+MAX_CACHE_BYTES = 64 * 1024 * 1024
+"""Some 10,000 notes."""
+_LIST_OVERHEAD_BYTES = 1024
+"""An estimate for the members of a file's lists, such as tags and links."""
+
+
+class ContentCache:
+    """Captured files by number."""
+
+    def __init__(self, max_bytes: int = MAX_CACHE_BYTES) -> None:
+        self._contents: dict[int, ParsedContent] = {}
+        self._free_bytes = max_bytes
+
+    def put(self, number: int, parsed: ParsedContent) -> None:
+        """Keep a file's content, if there is room for it."""
+        if (size := _estimate_size(parsed)) <= self._free_bytes:
+            self._contents[number] = parsed
+            self._free_bytes -= size
+
+    def take(self, number: int) -> ParsedContent | None:
+        """Remove and return a file's content; None if it was not kept."""
+        if (parsed := self._contents.pop(number, None)) is not None:
+            self._free_bytes += _estimate_size(parsed)
+        return parsed
+
+
+def _estimate_size(parsed: ParsedContent) -> int:
+    return _LIST_OVERHEAD_BYTES + sum(
+        getsizeof(getattr(parsed, content_field.name)) for content_field in fields(parsed)
+    )

@@ -1,0 +1,109 @@
+"""Marks by which a kept-back file is known again: hashes of its path, identity and content."""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+from hashlib import blake2b
+from pathlib import Path
+from typing import NamedTuple
+
+from pkn_system import system
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.library.sources.files import digest_of_content
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.sources.kept_back import HASH_BYTES, Extent, KeptBackFile, Reason, hash_path
+
+MAX_HASHED_BYTES = 1024 * 1024
+"""A larger file is known by its size and its beginning."""
+_AUDIENCE_FIELD = re.compile(rb"audience\W++(?!private)", re.IGNORECASE)
+_FRONT_MATTER_BYTES = 8 * 1024
+_BLANK_BYTES = b" \t\r\n\0\xef\xbb\xbf\xff\xfe"
+
+
+class FileHashes(NamedTuple):
+    path_hash: bytes
+    identity: bytes | None
+    state: bytes
+    content: bytes
+    states_audience: bool
+    file_stat: os.stat_result
+
+    def to_kept_back_row(
+        self, reason: str, audience: str = PRIVATE, extent: Extent = Extent.FILE
+    ) -> KeptBackFile:
+        """Make the row that remembers this file."""
+        return KeptBackFile(
+            self.path_hash,
+            self.content,
+            self.identity,
+            self.state,
+            reason,
+            audience,
+            extent,
+            # The path of a published file has its item, which keeps its readers.
+            holds_place=reason != Reason.NARROWER,
+            names_readers=self.states_audience,
+            written=max(min(self.file_stat.st_mtime_ns, self.file_stat.st_ctime_ns), 0),
+        )
+
+    def is_older_than(self, row: KeptBackFile) -> bool:
+        """Tell whether this file had its content first, as a note has before its backup."""
+        return max(self.file_stat.st_mtime_ns, self.file_stat.st_ctime_ns) < row.written
+
+
+def hash_file(path: Path | str, *, read_content: bool = True) -> FileHashes | None:
+    """Take the marks of a file or folder; None if it has gone. Blocking."""
+    try:
+        file_stat = os.lstat(path)
+    except OSError:
+        return None
+    head = read_file_head(path) if read_content and stat.S_ISREG(file_stat.st_mode) else b""
+    content = b""
+    if head.strip(_BLANK_BYTES):
+        content = digest_of_content(
+            head if file_stat.st_size <= MAX_HASHED_BYTES else b"%d %b" % (file_stat.st_size, head)
+        )
+    # An unread file may state an audience. In UTF-16 the word has zeros between its letters.
+    is_unread = file_stat.st_size > 0 and not head
+    states_audience = (
+        is_unread or _AUDIENCE_FIELD.search(head[:_FRONT_MATTER_BYTES].replace(b"\0", b"")) is not None
+    )
+    path_hash = hash_path(path)
+    return FileHashes(
+        path_hash,
+        hash_identity(path, file_stat),
+        hash_state(path_hash, file_stat),
+        content,
+        states_audience,
+        file_stat,
+    )
+
+
+def read_file_head(path: Path | str) -> bytes:
+    """Read the beginning of a file. One that cannot be read is still known by its path and identity."""
+    try:
+        with open_regular(path) as file:
+            return file.read(min(os.fstat(file.fileno()).st_size, MAX_HASHED_BYTES))
+    except OSError:
+        return b""
+
+
+def hash_identity(path: Path | str, file_stat: os.stat_result) -> bytes | None:
+    """Hash what stays when a file is renamed. Inodes are reused, and devices get other numbers."""
+    if not file_stat.st_ino:
+        return None
+    birth = system.birth_time(path, file_stat) or f"{file_stat.st_size} {file_stat.st_mtime_ns}"
+    return blake2b(f"{file_stat.st_ino} {birth}".encode(), digest_size=HASH_BYTES).digest()
+
+
+def hash_state(path_hash: bytes, file_stat: os.stat_result) -> bytes:
+    state = b"%d %d %d %d %b" % (
+        file_stat.st_size,
+        file_stat.st_mtime_ns,
+        file_stat.st_ctime_ns,
+        file_stat.st_ino,
+        path_hash,
+    )
+    return blake2b(state, digest_size=HASH_BYTES).digest()

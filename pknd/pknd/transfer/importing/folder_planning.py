@@ -1,0 +1,420 @@
+"""The folder that each imported file gets in its collection.
+
+A file's path counts from the outermost folder that was imported for its readers. An item follows its file
+when that moves, and otherwise stays where people have put it.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections import Counter
+from collections.abc import Container, Mapping, Sequence
+from dataclasses import field
+from functools import cache, partial
+from hashlib import blake2b
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from pkn_protocol.control.work import FileNote, ImportRequest
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.paths import TOP, UNFIT, path_problem, typed_path
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.places import read_placement
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import dataclass
+from pknd.formats.capture.files.reading import shown
+from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.library.sources.planning import FilePlan
+from pknd.social.trust.audiences import widens_audience
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import ItemFilter
+from pknd.storage.store.records.places import place_of
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.trees import TreeReader
+from pknd.storage.store.records.versions import state_records_of
+from pknd.storage.store.settings import IMPORT_TOP, Setting
+from pknd.storage.store.sources.source_files import Source, source_paths_below
+from pknd.transfer.importing.scan import ImportScan
+
+_PlanGroups = Mapping[tuple[Path, str], Mapping[int, FilePlan]]
+"""Plans by their folder on the disk and their audience."""
+
+
+class ImportRoot(NamedTuple):
+    """Folder imported for `audience` into the tree's folder `destination`, and whether its names are
+    shared.
+    """
+
+    shares_names: bool
+    audience: str
+    destination: str
+
+
+def get_import_root(db: sqlite3.Connection, path: Path) -> ImportRoot | None:
+    value = _root_setting(path).get(db)
+    return None if value is None else ImportRoot(*value)
+
+
+def put_import_root(db: sqlite3.Connection, path: Path, import_root: ImportRoot) -> None:
+    _root_setting(path).put(db, import_root)
+
+
+def forget_import_root(db: sqlite3.Connection, path: Path) -> None:
+    _root_setting(path).remove(db)
+
+
+def _root_setting(path: Path) -> Setting[Any]:
+    # A hash, since a retraction leaves no path behind.
+    return IMPORT_TOP.of(blake2b(os.fsencode(path), digest_size=16).digest())
+
+
+@dataclass(slots=True)
+class FolderPlan:
+    """`paths` are for the files that are written, by number, and `moves` for the items of unchanged ones.
+
+    `shared_folders` are the paths that others get. `awaiting_consent` and `name_clashes`: as in
+    ImportSummary. `without_folder_names` are the files whose folders the user has declined to name.
+    """
+
+    paths: dict[int, str] = field(default_factory=dict)
+    moves: dict[Cid, str] = field(default_factory=dict)
+    roots: dict[Path, ImportRoot] = field(default_factory=dict)
+    shared_folders: set[str] = field(default_factory=set)
+    without_folder_names: set[int] = field(default_factory=set)
+    awaiting_consent: list[str] = field(default_factory=list)
+    name_clashes: list[FileNote] = field(default_factory=list)
+    notes: list[FileNote] = field(default_factory=list)
+
+    def save_roots(self, db: sqlite3.Connection) -> None:
+        for path, import_root in self.roots.items():
+            put_import_root(db, path, import_root)
+
+
+def needs_folder_name_consent(db: sqlite3.Connection, folder: Path) -> bool:
+    """Tell whether a followed folder has subfolders whose names wait for the user's word."""
+    if any(get_import_root(db, path) for path in (folder, *folder.parents)):
+        return False
+    return any(Path(os.fsdecode(path)).parent != folder for path in source_paths_below(db, folder))
+
+
+class FolderPlanner:
+    """Planner of the folders of one import; blocking."""
+
+    def __init__(
+        self, db: sqlite3.Connection, scan: ImportScan, request: ImportRequest, people: PeopleView, now: int
+    ) -> None:
+        self._db, self._scan, self._request, self._people, self._now = db, scan, request, people, now
+        self._requested_folder = checked_optional_folder(request.folder)
+        self._exports = {export.output.folder: export for export in scan.converted.exports}
+        self._named_folders = {path for path in map(Path, request.paths) if path.is_dir()}
+        self._named_roots = self._named_folders | {export.file for export in self._exports.values()}
+        self._stored_root = cache(partial(get_import_root, db))
+        self._place_of = cache(partial(place_of, db))
+        self._root_for = cache(self._find_root)
+        self._folder_plan = FolderPlan()
+
+    def plan(self, plans: Mapping[int, FilePlan]) -> FolderPlan:
+        groups_by_root: dict[Path | None, dict[tuple[Path, str], dict[int, FilePlan]]] = {}
+        for number, plan in plans.items():
+            key = self._scan.team_files.folder_of(self._scan.path(number)), plan.audience
+            root = self._root_for(*key) or (
+                _outermost_root(key[0], self._named_folders) if plan.current_id is None else None
+            )
+            groups_by_root.setdefault(root, {}).setdefault(key, {})[number] = plan
+        audience, shares_names = (
+            self._scan.requested_audience or self._scan.default_audience,
+            self._request.folder_names,
+        )
+        for path in self._named_folders:
+            groups_by_root.setdefault(root := self._root_for(path, audience), {})
+            stored_root = self._stored_root(path)
+            if shares_names and (declined_above := self._declined_folders(path) - self._named_roots):
+                message = (
+                    "its folder names are not shared, because you declined that for "
+                    f"{shown(min(declined_above))}"
+                )
+                self._folder_plan.notes.append(FileNote(shown(path), message))
+            if root != path and shares_names is not None and (stored_root or not shares_names):
+                # The user's word on a part of an imported folder.
+                import_root = stored_root or ImportRoot(shares_names, audience, TOP)
+                self._folder_plan.roots[path] = import_root._replace(shares_names=shares_names)
+        for root, groups in groups_by_root.items():
+            self._plan_root(root, groups)
+        return self._folder_plan
+
+    def _plan_root(self, root: Path | None, groups: _PlanGroups) -> None:
+        destination = self._requested_folder if root is None else self._choose_destination(root, groups)
+        export, shares_names = self._exports.get(root) if root else None, self._request.folder_names
+        for (folder, audience), group in groups.items():
+            declined = self._declined_folders(folder if export is None else export.file)
+            is_declined = shares_names is False or bool(
+                declined - self._named_roots if shares_names else declined
+            )
+            is_declined = is_declined or (
+                root is not None and self._would_reveal_name(root, folder, audience)
+            )
+            if is_declined:
+                self._folder_plan.without_folder_names.update(group)
+            if destination is None:
+                continue
+            if root and not is_declined:
+                subfolders = folder.relative_to(root).parts
+                flat_folder = destination if declined else None
+                self._plan_folder(
+                    group,
+                    self._fit_path(folder, destination, subfolders),
+                    subfolders,
+                    audience,
+                    root=root,
+                    flat_folder=flat_folder,
+                )
+            elif self._requested_folder:
+                self._plan_folder(group, destination, (), audience, root=root)
+            elif destination != TOP:
+                self._plan_folder(
+                    {number: plan for number, plan in group.items() if plan.current_id is None},
+                    destination,
+                    (),
+                    audience,
+                )
+
+    def _would_reveal_name(self, root: Path, folder: Path, audience: str) -> bool:
+        """Tell whether a follower would share a new name from a private folder. Nobody reads its plan."""
+        import_root = self._stored_root(root)
+        if (
+            not self._scan.keeps_audience
+            or audience == PRIVATE
+            or import_root is None
+            or import_root.audience != PRIVATE
+        ):
+            return False
+        path = typed_path("/".join((import_root.destination, *folder.relative_to(root).parts)))
+        shared_tree = TreeReader(self._db, ItemFilter(audience=audience, now=self._now), self._people.me)
+        return folder != root and not shared_tree.item_counts(path)
+
+    def _declined_folders(self, path: Path) -> set[Path]:
+        """Find the folders at or above a path whose names the user has declined to share."""
+        return {
+            folder
+            for folder in (path, *path.parents)
+            if (import_root := self._stored_root(folder)) and not import_root.shares_names
+        }
+
+    def _find_root(self, folder: Path, audience: str, *, before_import: bool = False) -> Path | None:
+        """Find the folder from which a path counts now, or counted `before_import` this import."""
+        if (export := _outermost_root(folder, self._exports)) is not None:
+            return None if before_import else export
+        request = self._request
+        is_restated = not self._scan.keeps_audience and any(
+            (request.audience, self._requested_folder, request.folder_names)
+        )
+        for path in reversed((folder, *folder.parents)):
+            stored_root = self._stored_root(path)
+            if path in self._named_folders and (stored_root is None or is_restated) and not before_import:
+                return path
+            if (
+                stored_root is not None
+                and not self._requested_folder
+                and not widens_audience(stored_root.audience, audience, self._people)
+            ):
+                return path
+        return None
+
+    def _choose_destination(self, root: Path, groups: _PlanGroups) -> str | None:
+        """Choose where an imported folder lies in the tree; None if its files get no paths."""
+        export = self._exports.get(root)
+        if export is not None and export.format.entry == "bookmark":
+            return self._requested_folder
+        root_path = root if export is None else export.file
+        stored_root, shares_names = self._stored_root(root_path), self._request.folder_names
+        if stored_root is not None and (root_path not in self._named_roots or self._scan.keeps_audience):
+            return stored_root.destination
+        # A wiki's folders are named after pages, and a newer export may have moved all of those.
+        is_wiki = export is not None and export.format.is_wiki
+        if (
+            shares_names is None
+            and stored_root is None
+            and not is_wiki
+            and self._was_imported_flat(root, groups)
+        ):
+            if any(folder != root for folder, _ in groups):
+                self._folder_plan.awaiting_consent.append(shown(root_path))
+                return None
+            if self._requested_folder is None:
+                return None
+        old_root = stored_root or ImportRoot(
+            True, self._scan.default_audience, self._infer_destination(root, groups)
+        )
+        import_root = ImportRoot(
+            old_root.shares_names if shares_names is None else shares_names,
+            self._scan.requested_audience or old_root.audience,
+            self._requested_folder or old_root.destination,
+        )
+        if import_root != stored_root:
+            self._folder_plan.roots[root_path] = import_root
+        return import_root.destination
+
+    def _was_imported_flat(self, root: Path, groups: _PlanGroups) -> bool:
+        """Tell whether a folder was imported without names. One file at its top may have been published."""
+        earlier = [
+            (folder, self._current_folder(plan.source.item))
+            for (folder, _), group in groups.items()
+            for plan in group.values()
+            if plan.source is not None
+        ]
+        if self._scan.keeps_audience or [folder for folder, path in earlier if path is None] not in (
+            [],
+            [root],
+        ):
+            return True
+        # A refusal on another machine shows only in the items.
+        inner = {
+            (folder, path) for folder, path in earlier if folder != root and not self._stored_root(folder)
+        }
+        return bool(inner) and all(_strip_folders(path, [folder.name]) is None for folder, path in inner)
+
+    def _infer_destination(self, root: Path, groups: _PlanGroups) -> str:
+        """Find where most files lie that were imported on another machine, or from another path."""
+        audiences = {audience for _, audience in groups}
+        destination_counts = Counter(
+            _strip_folders(self._current_folder(plan.source.item), folder.relative_to(root).parts)
+            for (folder, audience), group in groups.items()
+            if not any(widens_audience(audience, other, self._people) for other in audiences)
+            for plan in group.values()
+            if plan.source is not None and plan.current_id is not None
+        )
+        file_count = sum(map(len, groups.values()))
+        return next(
+            (
+                destination
+                for destination, count in destination_counts.items()
+                if destination and 2 * count >= file_count and count > 1
+            ),
+            TOP,
+        )
+
+    def _plan_folder(
+        self,
+        group: Mapping[int, FilePlan],
+        path: str,
+        subfolders: Sequence[str],
+        audience: str,
+        *,
+        root: Path | None = None,
+        flat_folder: str | None = None,
+    ) -> None:
+        """Plan the files of one folder.
+
+        `flat_folder` is where they were put while its name was not shared.
+        """
+        folder_plan, owners_by_name = self._folder_plan, cache(partial(self._owners_by_name, path, audience))
+        for number, plan in group.items():
+            team_file = self._scan.team_files.by_path.get(self._scan.path(number))
+            if team_file is not None and team_file.folder is None:
+                continue
+            if plan.source is None or plan.current_id is None:
+                folder_plan.paths[number] = path
+                file = self._scan.path(number)
+                if (owner := owners_by_name().get(file.name.casefold())) is not None:
+                    folder_plan.name_clashes.append(FileNote(shown(file), owner))
+            elif not self._should_move(plan.source, path, subfolders, audience, root, flat_folder):
+                continue
+            elif plan.is_same:
+                folder_plan.moves[plan.source.item] = path
+            else:
+                folder_plan.paths[number] = path
+            if audience != PRIVATE and path not in (TOP, self._requested_folder):
+                folder_plan.shared_folders.add(path)
+
+    def _should_move(
+        self,
+        source: Source,
+        path: str,
+        subfolders: Sequence[str],
+        audience: str,
+        root: Path | None,
+        flat_folder: str | None,
+    ) -> bool:
+        """Tell whether the item of an earlier file has to move to `path`. A person's move stays."""
+        item, file = source.item, source.path
+        current_folder = self._current_folder(item)
+        if (current_folder or TOP) == path:
+            return False
+        if current_folder in (None, flat_folder):
+            return True
+        if (
+            current_folder == TOP
+            and state_of(self._db, item).position.rank
+            and folder_history(self._db, item) == {TOP}
+        ):
+            # A rank needs a path, so an item that had none got the top with it.
+            return True
+        if self._requested_folder is not None:
+            export = None if root is None else self._exports.get(root)
+            stored_root = None if root is None else self._stored_root(root if export is None else export.file)
+            # Only a repeated `--folder` is no new wish.
+            if root is None or (
+                stored_root is not None and stored_root.destination != self._requested_folder
+            ):
+                return True
+            if stored_root is None:
+                return path not in folder_history(self._db, item)
+        else:
+            root = self._root_for(file.parent, audience, before_import=True)
+        if any(file.is_relative_to(export.stable_root) for export in self._exports.values()):
+            # Entries of exports are known by keys, which do not say where they lay.
+            return path not in folder_history(self._db, item)
+        if root is None or not file.is_relative_to(root):
+            return self._requested_folder is not None
+        return file.parent.relative_to(root).parts != subfolders
+
+    def _current_folder(self, item: Cid) -> str | None:
+        place = self._place_of(item)
+        return None if place is None else place.path
+
+    def _owners_by_name(self, path: str, audience: str) -> dict[str, str]:
+        """Map the file names in a circle's folder to the people who brought them."""
+        if name_in(audience) is None:
+            return {}
+        people = self._people
+        return {
+            entry.name.casefold(): "you" if entry.owner == people.me else people.name(entry.owner)[0]
+            for entry in TreeReader(self._db, ItemFilter(audience=audience, now=self._now), None).entries(
+                path
+            )
+            if entry.name
+        }
+
+    def _fit_path(self, folder: Path, destination: str, subfolders: Sequence[str]) -> str:
+        """Make a path of names on the disk; as much of it as a record can hold."""
+        path = destination
+        for name in subfolders:
+            longer = typed_path(f"{path}/{UNFIT.sub('-', name)}")
+            if (problem := path_problem(longer)) is not None:
+                self._folder_plan.notes.append(
+                    FileNote(shown(folder), f'its files lie in "{path}": {problem}')
+                )
+                break
+            path = longer
+        return path
+
+
+def folder_history(db: sqlite3.Connection, item: Cid) -> set[str]:
+    """List all folders that an item has ever had."""
+    records = [stored.record for stored in state_records_of(db, item)]
+    stated_paths = (record.body.path for record in records if isinstance(record.body, Item))
+    placed_paths = (read_placement(record).path for record in records if record.kind == PLACE)
+    return {path for path in (*stated_paths, *placed_paths) if path is not None}
+
+
+def _strip_folders(path: str | None, shares_names: Sequence[str]) -> str | None:
+    """Take folders off the end of a path; None if it does not end with them."""
+    end = typed_path("/".join(shares_names)).rstrip("/")
+    return path.removesuffix(end) or TOP if path and path.endswith(end) else None
+
+
+def _outermost_root(folder: Path, roots: Container[Path]) -> Path | None:
+    return next((path for path in reversed((folder, *folder.parents)) if path in roots), None)

@@ -1,0 +1,277 @@
+"""Files that were kept back before, and gain readers only by a yes (docs/importing.md)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import field
+from pathlib import Path
+
+from pkn_protocol.control.work import FileNote, ImportRequest
+from pkn_protocol.values import dataclass
+from pknd.formats.capture.files.reading import shown
+from pknd.social.trust.audiences import widens_audience
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.sources.kept_back import (
+    Extent,
+    KeptBackFile,
+    Reason,
+    find_kept_back,
+    has_kept_back_files,
+    release_kept_back,
+    remember_kept_back,
+)
+from pknd.storage.store.sources.source_files import (
+    Source,
+    audience_of_source,
+    has_sources,
+    sources_with_content,
+)
+from pknd.transfer.importing.file_hashes import FileHashes, hash_file
+from pknd.transfer.importing.file_selection import SelectedFiles
+from pknd.transfer.importing.kept_back_rows import MAX_FOLDER_ENTRIES
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
+
+_NARROWER_TWIN_MESSAGE = "it has the text or the name of a note for fewer readers"
+REASON_MESSAGES: dict[str, str] = {
+    Reason.IGNORED: "it was ignored before, or is a copy of an ignored file",
+    Reason.TEMPLATE: "it was ignored before, or is a copy of an ignored file",
+    Reason.SECRET: "it was left out before for a key or password",
+    Reason.NARROWER: _NARROWER_TWIN_MESSAGE,
+    Reason.TWIN: _NARROWER_TWIN_MESSAGE,
+}
+_ITEM_REASONS = (Reason.NARROWER, Reason.TWIN)
+
+
+@dataclass(slots=True)
+class _MatchingRows:
+    """What the memory has of a file: `rows` of files, and those of the `folders` above it."""
+
+    rows: list[KeptBackFile] = field(default_factory=list)
+    folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
+
+
+class KeptBackCheck:
+    """Check of one import's files against the memory. Its methods block, and are called in their order."""
+
+    def __init__(self, scan: ImportScan, request: ImportRequest, selection: SelectedFiles | None) -> None:
+        self.kept_back: list[FileNote] = []
+        self.shared_by_script: list[FileNote] = []
+        """Files that a script shares without a yes."""
+        self._scan = scan
+        self._request = request
+        self._selection = selection
+        self._allowed = set(map(Path, request.also))
+        self._allowed.update(selection.allowed if selection else ())
+        self._hashes: dict[int, FileHashes] = {}
+        self._matches: dict[int, _MatchingRows] = {}
+        self._folder_rows: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
+        self._new_rows: list[KeptBackFile] = []
+        self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
+        self._released_folders: set[tuple[Path, bytes]] = set()
+        self._waiting_paths = (
+            [scanned.path for scanned in selection.left_out if scanned.waits] if selection else []
+        )
+
+    def look_up_files(self, db: sqlite3.Connection) -> None:
+        """Find the files in the memory. This follows their reading at once, since they may change."""
+        has_rows = has_kept_back_files(db)
+        has_items = has_sources(db)
+        for number, scanned in self._files_on_disk() if has_rows or has_items else ():
+            match = _MatchingRows(list(self._narrower_item_rows(db, scanned)) if has_items else [])
+            if (has_rows or match.rows) and (hashes := hash_file(scanned.file.path)) is not None:
+                self._hashes[number] = hashes
+                match.rows += find_kept_back_rows(
+                    db, hashes, scanned.file.content or b"", is_new=scanned.source is None
+                )
+                match.folders = (
+                    self._ancestor_rows(db, scanned.file.path.parent) if scanned.source is None else []
+                )
+            if match.rows or match.folders:
+                self._matches[number] = match
+
+    def check_notes(self, db: sqlite3.Connection) -> None:
+        """Decide on the notes, which count as private ones for their pictures if they wait."""
+        self._check_files(db, attachments=False)
+
+    def check_attachments(self, db: sqlite3.Connection) -> None:
+        """Decide on the other files, whose readers are known once the links are."""
+        self._check_files(db, attachments=True)
+        for number, scanned in self._scan.files.items():
+            if not scanned.is_kept_back:
+                self._remember_if_narrower(number, scanned)
+
+    @property
+    def has_changes(self) -> bool:
+        return bool(self._new_rows or self._released_files or self._released_folders)
+
+    def save(self, db: sqlite3.Connection, now: int) -> None:
+        """Write the decisions into the memory."""
+        for hashes, audience, contents in self._released_files:
+            release_kept_back(db, hashes.path_hash, audience, hashes.identity, contents)
+        blocked_folders = {folder for path in self._waiting_paths for folder in path.parents}
+        for folder, path_hash in self._released_folders:
+            if folder not in blocked_folders:
+                release_kept_back(db, path_hash, PRIVATE)
+        remember_kept_back(db, self._new_rows, now)
+
+    def _files_on_disk(self) -> Iterator[tuple[int, ScannedFile]]:
+        return (
+            (number, scanned)
+            for number, scanned in self._scan.files.items()
+            if self._scan.is_on_disk(scanned)
+        )
+
+    def _narrower_item_rows(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[KeptBackFile]:
+        """Describe the items for fewer readers whose text or path a file has taken."""
+        content = scanned.file.content
+        if scanned.source is not None and scanned.source.file.content == content:
+            return
+        duplicates = sources_with_content(db, content) if content and not scanned.is_blank else []
+        if scanned.source is None and scanned.stored_source is not None:
+            duplicates.append(scanned.stored_source)
+        for duplicate in duplicates:
+            audience = audience_of_source(db, duplicate)
+            if audience is not None and (audience == PRIVATE or self._is_in_named_paths(duplicate)):
+                yield KeptBackFile(b"", b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0)
+
+    def _is_in_named_paths(self, source: Source) -> bool:
+        return any(source.path.is_relative_to(root) for root in self._scan.named_paths)
+
+    def _ancestor_rows(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, KeptBackFile]]:
+        if folder not in self._folder_rows:
+            folder_rows: list[tuple[Path, KeptBackFile]] = []
+            if any(map(folder.is_relative_to, self._scan.named_paths)):
+                folder_rows += self._ancestor_rows(db, folder.parent) if folder != folder.parent else ()
+                if (hashes := hash_file(folder)) is not None:
+                    rows = find_kept_back(db, hashes.path_hash, hashes.identity)
+                    folder_rows += [(folder, row) for row in rows if row.extent != Extent.FILE]
+            self._folder_rows[folder] = folder_rows
+        return self._folder_rows[folder]
+
+    def _check_files(self, db: sqlite3.Connection, *, attachments: bool) -> None:
+        for number, match in self._matches.items():
+            scanned = self._scan.files.get(number)
+            hashes = self._hashes.get(number)
+            if scanned is None or hashes is None or scanned.is_attachment != attachments:
+                continue
+            if scanned.is_retracted or scanned.is_doubted:
+                continue
+            audience = scanned.rules.decide(scanned.old_audience)[0]
+            rows = [*match.rows, *(row for _, row in match.folders)]
+            causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
+            if not causes or self._is_already_shared(db, scanned, audience):
+                self._released_files.append((hashes, audience, ()))
+            elif self._has_consent(scanned, match, causes) or self._allow_for_script(scanned, causes):
+                self._released_files.append((hashes, audience, (hashes.content, scanned.file.content or b"")))
+                self._released_folders.update((folder, row.place) for folder, row in match.folders)
+            else:
+                self._keep_back(scanned, hashes, causes)
+
+    def _is_restricted_by(self, row: KeptBackFile, scanned: ScannedFile, audience: str) -> bool:
+        is_widened = scanned.rules.may_widen and scanned.old_audience not in (None, audience)
+        # The notes that show a picture decide on its readers, also if a private note shows its twin.
+        if row.reason in _ITEM_REASONS and (scanned.rules.embedding_audiences or is_widened):
+            return False
+        return widens_audience(row.audience, audience, self._scan.people)
+
+    def _is_already_shared(self, db: sqlite3.Connection, scanned: ScannedFile, audience: str) -> bool:
+        """Tell whether the file's readers have its content already."""
+        if scanned.source is not None and scanned.source.digest == scanned.file.digest:
+            return True
+        content = b"" if scanned.is_blank else scanned.file.content
+        duplicates = sources_with_content(db, content) if content else []
+        audiences = (audience_of_source(db, duplicate) or PRIVATE for duplicate in duplicates)
+        return any(not widens_audience(shared_with, audience, self._scan.people) for shared_with in audiences)
+
+    def _has_consent(
+        self, scanned: ScannedFile, match: _MatchingRows, causes: Sequence[KeptBackFile]
+    ) -> bool:
+        path = scanned.file.path
+        if self._request.share_kept or path in self._scan.named_paths:
+            return True
+        if self._request.everything and not _has_private_item(causes):
+            return True
+        if self._allowed and not self._allowed.isdisjoint((path, *path.parents)):
+            return True
+        is_stated = scanned.rules.stated_in_file not in (None, PRIVATE)
+        return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
+
+    def _allow_for_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
+        """Let a script share what it always did, except for a private item's text."""
+        is_script = (
+            self._selection is None and self._request.share_kept is None and not self._request.as_followed
+        )
+        if not is_script or _has_private_item(causes):
+            return False
+        note = f"{REASON_MESSAGES[causes[0].reason]}, and other people get it now"
+        self.shared_by_script.append(FileNote(shown(scanned.file.path), note))
+        return True
+
+    def _keep_back(self, scanned: ScannedFile, hashes: FileHashes, causes: Sequence[KeptBackFile]) -> None:
+        scanned.is_kept_back = True
+        self._waiting_paths.append(scanned.file.path)
+        self.kept_back.append(FileNote(shown(scanned.file.path), REASON_MESSAGES[causes[0].reason]))
+        # Beyond the limit, the rows that matched go on holding the files.
+        if (
+            len(self.kept_back) <= MAX_FOLDER_ENTRIES
+            and (row := build_lasting_row(hashes, causes)) is not None
+        ):
+            self._new_rows.append(row)
+
+    def _remember_if_narrower(self, number: int, scanned: ScannedFile) -> None:
+        """Remember a file that has fewer readers than its neighbours."""
+        scan = self._scan
+        path = scanned.file.path
+        audience = scanned.rules.decide(scanned.old_audience)[0]
+        usual_audience = (
+            scan.default_audience
+            if path in scan.named_paths
+            else scan.requested_audience or scan.default_audience
+        )
+        if (
+            scanned.is_retracted
+            or scanned.is_doubted
+            or not widens_audience(audience, usual_audience, scan.people)
+        ):
+            return
+        if scan.is_on_disk(scanned) and (hashes := self._hashes.get(number) or hash_file(path)) is not None:
+            self._new_rows.append(hashes.to_kept_back_row(Reason.NARROWER, audience))
+
+
+def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
+    return any(row.reason in _ITEM_REASONS and row.audience == PRIVATE for row in causes)
+
+
+def find_kept_back_rows(
+    db: sqlite3.Connection, hashes: FileHashes, body_digest: bytes = b"", *, is_new: bool
+) -> list[KeptBackFile]:
+    """Find the rows of a file. `body_digest` is the digest of its text without front matter."""
+    rows = []
+    for row in find_kept_back(
+        db, hashes.path_hash, hashes.identity, hashes.content, body_digest if hashes.content else b""
+    ):
+        has_content = (
+            bool(row.content)
+            and row.content in (hashes.content, body_digest)
+            and not hashes.is_older_than(row)
+        )
+        has_identity = row.identity is not None and row.identity == hashes.identity
+        if row.reason == Reason.NARROWER and row.place == hashes.path_hash and not is_new:
+            # Its item says who reads it now.
+            has_identity = False
+        has_path = row.holds_place and row.place == hashes.path_hash
+        if row.extent == Extent.FILE and (has_content or has_identity or has_path):
+            rows.append(row)
+    return rows
+
+
+def build_lasting_row(hashes: FileHashes, causes: Iterable[KeptBackFile]) -> KeptBackFile | None:
+    """Make the row that keeps a waiting file back after it is edited or renamed."""
+    lasting = [row for row in causes if row.reason != Reason.TEMPLATE]
+    if not lasting:
+        return None
+    cause = min(lasting, key=lambda row: row.audience != PRIVATE)
+    return hashes.to_kept_back_row(
+        Reason.TWIN if cause.reason in _ITEM_REASONS else cause.reason, cause.audience
+    )
